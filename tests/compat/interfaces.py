@@ -68,7 +68,7 @@ def command_lines(release: Release) -> Iterator[str]:
     """The commands that the docs show, each with the flags of its help, which the reference prints."""
     docs = release.user_docs()
     shown = set(re.findall(r"(?:^|[`(|] ?|  |: |\$ )skein ([a-z][a-z-]*)(?: ([a-z][a-z-]*))?", docs, re.M))
-    commands = {(name,) for name, _ in shown}
+    commands: set[tuple[str, ...]] = {(name,) for name, _ in shown}
     commands.update((name,) for name in re.findall(r'\["skein", "([a-z-]+)"', docs))  # in Python
     for name, word in shown:
         # The second word may be an argument. A subcommand has a usage line, or a help of its own.

@@ -34,27 +34,9 @@ check "they have the packages" together "desk ${hosts[*]}" installed
 check "the cluster is set up" skein setup --yes "${hosts[@]}"
 for n in 4 5; do check "a guest runs on hv$n" machines guest "hv$n" "web$n"; done
 
-read -r site _ <"$SKEIN_MACHINES_ROOT/init"
-# The BMCs' addresses are on the bridge, whose MAC address would otherwise change when a machine boots.
-nsenter -t "$site" -n ip link set lan address 02:00:00:00:00:01
-add_bmc() { # HOST PROTOCOL PORT
-    local own=$WORK/$2-$1
-    mkdir "$own"
-    cat >"$own/chassis" <<END
-#!/bin/sh
-case "\$*" in
-"get power") if "$REPO/deploy/machines" in $1 true 2>/dev/null; then echo power:1; else echo power:0; fi ;;
-"set power 0") echo "$2 off" >>"$WORK/switched" ;;
-"set power 1") echo "$2 on" >>"$WORK/switched"; "$REPO/deploy/machines" power $1 on </dev/null >>"$own/log" 2>&1 & ;;
-esac
-END
-    chmod +x "$own/chassis"
-    start_bmc "$2" "$own" "192.0.2.20${1#hv}" "$3" nsenter -t "$site" -n
-}
 for host in "${hosts[@]}"; do
-    nsenter -t "$site" -n ip addr add "192.0.2.20${host#hv}/24" dev lan
-    add_bmc "$host" ipmi 623
-    add_bmc "$host" redfish 443
+    add_machine_bmc "$host" ipmi 623
+    add_machine_bmc "$host" redfish 443
 done
 terminal 'echo lab-secret >bmc-password'
 

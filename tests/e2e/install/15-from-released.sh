@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Machines (deploy/machines) that run the released version's packages, set up by hand, are upgraded by apt: all that they knew is
 # still there. Then, under the shipped unit, every shipped policy runs, a guest moves by post-copy and another with its disk; and
-# `skein setup` adds a host to that cluster, which it has not made. One host has a root-only hook and an override of its unit, so
-# its agent stays root until the administrator finishes the separation.
+# `skein setup` adds a host to that cluster, which it has not made. One host still has a root agent, so the packages refuse its
+# upgrade until the administrator finishes the separation.
 #
-# needs: machines release-0.6.0
+# needs: machines release-last
 # duration: 300
 # timeout: 5400
 set -eu
@@ -51,8 +51,8 @@ raft = { voters = [ "hv1", "hv2", "hv3" ]; };
 capacity = { cpu_overcommit = 4.0; };
 policies = { active = [ $1 ]; evaluate_interval_s = 5; };
 END
-        # Since 0.4.0, only an earlier upgrade leaves a root agent. This repeats what that upgrade did.
-        if [ -x /usr/lib/skein/single-process ]; then /usr/lib/skein/single-process --upgrade; systemctl daemon-reload; fi
+        # Only an earlier upgrade leaves a root agent. This repeats what that upgrade did.
+        /usr/lib/skein/single-process --upgrade; systemctl daemon-reload
         systemctl start skein-agent' - "$(jq -Rrn '[inputs | tojson] | join(", ")' <<<"$FORMER")"
 }
 # hv2 has programs that only root can run, and an override that lets them write. The override of hv1 does not matter.
@@ -92,6 +92,8 @@ runs_new_agent() {
     dpkg-deb --fsys-tarfile "$PACKAGES"/bookworm/skein-agent_*.deb | tar -xO ./usr/sbin/skein-agent |
         sh_on "$1" 'cmp - "/proc/$(systemctl show --value -p MainPID skein-agent)/exe"'
 }
+check "the root agent of hv2 is not upgraded" is_refused_with "runs as root" upgraded hv2
+check "the administrator finishes the separation" sh_on hv2 'eval "$(/usr/lib/skein/single-process | tail -n 1)"'
 for host in $HOSTS; do
     check "$host is upgraded" upgraded "$host"
     check "it runs the new program" wait_until 10 runs_new_agent "$host"
@@ -101,37 +103,6 @@ same() { remembered | diff "$WORK/before" -; }
 check "all is still there" wait_until 20 same
 for host in $HOSTS; do check "the audit of $host is whole" on "$host" skein audit verify; done
 check "guests have run on" eval 'beats hv2 web1; beats hv1 web2'
-
-# ---- the host whose configuration may need root
-
-agent_user() { sh_on "$1" 'ps -o user= -p "$(systemctl show --value -p MainPID skein-agent)"'; }
-check "only hv2 keeps its root agent" test "$(for host in $HOSTS; do agent_user "$host"; done | xargs)" = "skein root skein"
-check "without skein-hostd" fails on hv2 systemctl is-active skein-hostd
-# shellcheck disable=SC2016 # the machine's variables
-check "the hook can write in the agent's sandbox" sh_on hv2 \
-    'nsenter --mount --target "$(systemctl show --value -p MainPID skein-agent)" /etc/skein/hooks/change-window; grep ran /srv/site/log'
-check "the status reports the root agent" wait_until 20 prints "hv2: the agent still runs as root" on hv1 skein status
-check "that agent migrates a guest" eval 'done_as "web1 hv1" && done_as "web1 hv2"'
-advice() { on hv2 /usr/lib/skein/single-process | tee "$WORK/advice"; }
-check "the advice names the hook and the override" eval 'advice && grep -q hooks/change-window "$WORK/advice" && grep -q override.conf "$WORK/advice"'
-cat >"$WORK/further.conf" <<'END'
-# state_dir = "/commented";
-state_dir = "/srv/skein"; api = { socket : "/run/skein/agent.sock"; };
-@include "more.conf"
-report = { export = [ "https://cmdb/", "command:/usr/local/bin/cmdb" ]; };
-notices = { smtp_ca_file = "/etc/passwd"; };
-manager = { ca =
-    "/etc/shadow"; };
-END
-further_advice() {
-    on hv2 unshare --mount sh -ec 'cat >/tmp/conf; mount --bind /tmp/conf /etc/skein/agent.conf; /usr/lib/skein/single-process' <"$WORK/further.conf" |
-        grep -oE '/srv/skein|/usr/local/bin/cmdb|/etc/(shadow|passwd)|/commented|agent.sock|includes' | xargs
-}
-check "and the settings that may need root" prints "/usr/local/bin/cmdb includes /srv/skein /etc/shadow" further_advice
-check "its last line finishes the separation" eval 'sh_on hv2 "$(tail -n 1 "$WORK/advice")" && [ "$(agent_user hv2)" = skein ]'
-check "the finding goes away" wait_until 20 eval 'answers hv2 && on hv2 skein audit verify && ! on hv1 skein status | has "runs as root"'
-check "the administrator can go back" eval 'sh_on hv2 "/usr/lib/skein/single-process --upgrade; systemctl daemon-reload; systemctl restart skein-agent" &&
-    [ "$(agent_user hv2)" = root ] && wait_until 20 answers hv2 && sh_on hv2 "$(tail -n 1 "$WORK/advice")"'
 
 # ---- within the bounds of the shipped unit
 

@@ -2,7 +2,7 @@
 # Voters of the released version and of this one compute the same replicated state, byte for byte, with the leader on each
 # version in turn. The commands include routine and urgent work beside full tables of plans, orders, freezes and alerts.
 #
-# needs: simulated curl release-0.6.0
+# needs: simulated curl release-last
 # duration: 120
 # timeout: 1800
 # covers: agent/core/state/ agent/core/ha/ agent/core/orders/ agent/core/plan/shared_limits.c agent/core/term/proposals.c

@@ -2,7 +2,7 @@
 # A cluster of the released version is upgraded while half of its hosts are in standby. The voters then lose their state, and the
 # released version's backup is restored. The hosts wake at each stage.
 #
-# needs: simulated release-0.6.0
+# needs: simulated release-last
 # duration: 120
 # timeout: 1800
 # covers: agent/core/state/hosts.c agent/core/state/power.c agent/core/state/restore.c agent/core/leader/host_records.c

@@ -2,7 +2,7 @@
 # A fleet is upgraded host by host: agents of the released version and of this one vote, plan and move VMs together, whichever
 # plans; and what the released one has stored this one reads whole. Needs the released version's commit (lib/released.sh).
 #
-# needs: simulated release-0.6.0
+# needs: simulated release-last
 # duration: 100
 # timeout: 1800
 set -eu

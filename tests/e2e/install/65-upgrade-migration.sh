@@ -1,14 +1,13 @@
 #!/usr/bin/env bash
-# Both hosts of a running migration are upgraded from 0.4.0. The new skein-hostd finishes the migration from the old grants.
+# Both hosts of a running migration are upgraded from the last release. The new skein-hostd finishes the migration from the old grants.
 # VMs then migrate to and from a host that is still old, and `skein ha disable` under an old leader blocks no VM.
 #
-# needs: lab release-0.4.0
+# needs: lab release-last
 # duration: 70
 # timeout: 1800
 # covers: agent/hostd/ agent/io/hostd/ proto/hostd.proto
 # shellcheck disable=SC2046,SC2016 # `as` prints several words on purpose, and eval expands the variables
 set -eu
-SKEIN_RELEASE=0.4.0
 . "$(dirname "$0")/../lib/released.sh"
 released
 . "$(dirname "$0")/../lib/lib.sh"
@@ -25,7 +24,6 @@ gate_lists_guest() { lab exec hv1 grep -sq "$uuid" /var/lib/skein/start-gate/pro
 check "high availability protects it" eval 'wait_until 20 skein_on hv3 ha enable --yes $(as admin) && wait_until 30 gate_lists_guest'
 
 migrates() { virsh_on hv1 domjobinfo hot | has "Data processed"; }
-has_old_grant() { [ "$(lab exec "$1" stat -c %s "/var/lib/skein/hostd/tmp-grant-$uuid")" = 4144 ]; }
 lab link hv1 4mbit --net migration
 wait_until 10 asked_for hot hv2 hv3
 plan=$(jq -r .plan "$WORK/asked")
@@ -42,7 +40,6 @@ check "it succeeds" eval 'wait_until 90 plan_ended "$plan" hv3 && [ "$(plan_stat
 check "the guest exists only on the destination" eval 'guest_is hot hv2 && fails virsh_on hv1 dominfo hot'
 starts_with_host() { virsh_on hv2 dominfo hot | has -E "^Autostart: +enable"; }
 check "it keeps its autostart flag, for which a grant is the only evidence" wait_until 30 starts_with_host
-check "both hosts have used the old grants" eval 'has_old_grant hv1 && has_old_grant hv2'
 
 check "the guest migrates to the old host" eval 'move_by_plan hot hv3 hv1 && guest_is hot hv3'
 check "and from there to an upgraded host" eval 'move_by_plan hot hv1 hv1 && guest_is hot hv1'

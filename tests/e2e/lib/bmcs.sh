@@ -24,3 +24,24 @@ start_bmc() {
     at_exit kill -9 $!
     disown
 }
+
+# add_machine_bmc MACHINE ipmi|redfish PORT: a BMC at 192.0.2.20N for the machine hvN of machines.sh.
+# Each power command adds a line such as "ipmi off" to $WORK/switched.
+add_machine_bmc() {
+    local own=$WORK/$2-$1 address=192.0.2.20${1#hv} site
+    read -r site _ <"$SKEIN_MACHINES_ROOT/init"
+    # The BMCs' addresses are on the bridge, whose MAC address would otherwise change when a machine boots.
+    nsenter -t "$site" -n ip link set lan address 02:00:00:00:00:01
+    nsenter -t "$site" -n ip addr replace "$address/24" dev lan
+    mkdir "$own"
+    cat >"$own/chassis" <<END
+#!/bin/sh
+case "\$*" in
+"get power") if "$REPO/deploy/machines" in $1 true 2>/dev/null; then echo power:1; else echo power:0; fi ;;
+"set power 0") echo "$2 off" >>"$WORK/switched"; "$REPO/deploy/machines" power $1 off </dev/null >>"$own/log" 2>&1 & ;;
+"set power 1") echo "$2 on" >>"$WORK/switched"; "$REPO/deploy/machines" power $1 on </dev/null >>"$own/log" 2>&1 & ;;
+esac
+END
+    chmod +x "$own/chassis"
+    start_bmc "$2" "$own" "$address" "$3" nsenter -t "$site" -n
+}

@@ -1,24 +1,17 @@
 # shellcheck shell=bash
 # released.sh - the released versions, for upgrade tests. Each version is built once from its commit, and cached.
 #
-#   SKEIN_RELEASE    The selected version. The default is the last release.
-#   for_older_releases SCRIPT   Run SCRIPT once for each version before the last release.
+#   SKEIN_RELEASE    The selected release: "last" (the default), "unsupported" or a version.
+#               The unsupported release is the newest one from which no rolling upgrade is possible.
 #   released    Set `old` to a directory with the selected version's Debian packages, and its programs in bin.
 #               Exit with 77 if this clone lacks the commit. SKEIN_RELEASED names an existing directory to use instead.
 declare -A RELEASES=([0.1.0]=7271ced4fb7653080e2bd32f3316526f60fc995b [0.2.0]=1881526b42c479d27362cf454ff22b726d9ad5df
     [0.3.0]=779055b622e71433b680d55ac19cc713f37641f6 [0.4.0]=50ff3ea9c50941e7cf9115338ffc4c8fc0ed28c3
-    [0.5.0]=5a1add15d90e770b578a7c2df65659563e52156d [0.6.0]=572680ced622001bfa2b755cb96dd94c79e96a1f)
-LAST_RELEASE=0.6.0
-RELEASED=${RELEASES[${SKEIN_RELEASE:-$LAST_RELEASE}]}
-
-for_older_releases() {
-    local version
-    for version in "${!RELEASES[@]}"; do
-        [ "$version" != "$LAST_RELEASE" ] || continue
-        echo "# upgrade from $version; to repeat it, run: SKEIN_RELEASE=$version $1"
-        SKEIN_RELEASE=$version "$1" || return
-    done
-}
+    [0.5.0]=5a1add15d90e770b578a7c2df65659563e52156d [0.6.0]=572680ced622001bfa2b755cb96dd94c79e96a1f
+    [0.7.0]=c4ab298f4eabf4a64e84320fe69096fd21856c32)
+RELEASES[last]=${RELEASES[0.7.0]}
+RELEASES[unsupported]=${RELEASES[0.6.0]}
+RELEASED=${RELEASES[${SKEIN_RELEASE:-last}]}
 
 # No test measures these programs, so the build saves time with Ninja, precompiled headers, fast compression and no optimisation.
 released_build() { # REPO WORK

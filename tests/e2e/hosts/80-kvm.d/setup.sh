@@ -18,6 +18,7 @@ only_foreign_certificates_remain() {
     on hv2 find /etc/pki ! -type d | sort | diff - <(printf '/etc/pki/qemu/%s.pem\n' ca-cert server-cert server-key)
 }
 
+control_agent() { on "$2" systemctl "$1" skein-agent; } # VERB HOST
 purge() { on "$1" dpkg --purge skein-agent skein; }
 
 # The doctor runs on the host, because version 0.2.0 has created no context on the desk.
@@ -50,7 +51,9 @@ step_repair() {
     check "AppArmor does not let the guest read its certificate" fails guest_reads_certificate
     check "and logs the denial" eventually 60 denial_is_logged
 
+    check "the old agents stop" on_all control_agent stop
     check "the packages are upgraded" eval 'install_packages "$PACKAGES" desk && on_all install_packages "$PACKAGES"'
+    check "the new agents start" on_all control_agent start
     check "the doctor finds the directory" eventually 300 blames_apparmor hv2
     check "setup moves the directory" prints "move to /etc/pki/qemu/skein" skein setup --directory skein-identity --yes "${HOSTS[@]}"
     check "the doctor is satisfied" eventually 300 shows 'all(.findings[]; .code != "NO_CERTIFICATE")' doctor hv2
