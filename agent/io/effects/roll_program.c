@@ -23,12 +23,18 @@
 #define TAIL 240            /* bytes of a log's last line */
 #define SMALL 4096          /* bytes of the other files */
 
-/* sh -c RUNNER PROGRAM BASE BOOT_ID HOST ROLL */
+/* sh -c RUNNER PROGRAM BASE BOOT_ID HOST ROLL
+ *
+ * An orderly shutdown sends SIGTERM to all processes. The runner outlives that signal and records
+ * it after the exit status, which is the only difference between a reboot and a crash. */
+#define TERMINATED "terminated"
 static const char runner[] =
     "exec </dev/null >/dev/null 2>&1; "
     "(set -C; cat \"$2\" >\"$1.begun\") || exit 0; sync \"$1.begun\" \"$(dirname \"$1\")\"; "
+    "signal=; trap 'signal=" TERMINATED "' TERM; "
     "umask 022; cd /; SKEIN_HOST=\"$3\" SKEIN_ROLL=\"$4\" \"$0\" >\"$1.log\" 2>&1; "
-    "echo $? >\"$1.new\"; sync \"$1.new\"; mv \"$1.new\" \"$1.status\"";
+    "status=$?; trap '' TERM; echo $status $signal >\"$1.new\"; sync \"$1.new\"; "
+    "mv \"$1.new\" \"$1.status\"; sync \"$(dirname \"$1\")\"";
 
 struct program {
     const struct roll_program_conf *conf;
@@ -38,6 +44,7 @@ struct program {
 
 struct progress {
     bool begun, rebooted; /* ... since */
+    bool terminated;      /* by a SIGTERM to all its processes; it then has no status */
     int status;           /* negative: it has none */
 };
 
@@ -77,9 +84,15 @@ static struct progress progress_of(const struct program *p)
     _cleanup_(freep) char *status = read_part(p, "status"), *then = read_part(p, "begun");
     _cleanup_(freep) char *now = NULL;
     file_read(p->conf->boot_id, SMALL, &now, NULL, NULL);
-    return (struct progress){.begun = then != NULL,
-                             .rebooted = is_nonempty(then) && now != NULL && strcmp(then, now) != 0,
-                             .status = status != NULL ? (int)strtol(status, NULL, 10) : -1};
+    struct progress progress = {.begun = then != NULL,
+                                .rebooted =
+                                    is_nonempty(then) && now != NULL && strcmp(then, now) != 0,
+                                .status = is_nonempty(status) ? (int)strtol(status, NULL, 10) : -1};
+    if (progress.status > SIGNALLED && strstr(status, TERMINATED) != NULL) {
+        progress.terminated = true;
+        progress.status = -1;
+    }
+    return progress;
 }
 
 static void forget(const struct program *p)
@@ -299,6 +312,37 @@ static Skein__RollAnswer look_well(const struct program *work, struct err *words
     return ANSWER(NOT_YET);
 }
 
+/* For a program that has begun. Only the status 0 or an orderly reboot proves its success. */
+static Skein__RollAnswer judge_end(const struct program *p, const struct progress *now,
+                                   struct err *words)
+{
+    bool has_ended = now->status >= 0 || now->terminated || now->rebooted;
+    if (!has_ended)
+        return runs(p, words);
+    if (goes_down(p->conf)) {
+        err_set(words, ERR_UNAVAILABLE, "the host is about to shut down or reboot");
+        return ANSWER(NOT_YET);
+    }
+    if (now->status == 0)
+        return ANSWER(YES);
+    if (now->status > 0) {
+        ended(p, now->status, words);
+        return ANSWER(FAILED);
+    }
+    if (!now->terminated) {
+        err_set(words, ERR_UNKNOWN,
+                "the host crashed or lost power before %s had finished (see %s.log)",
+                basename(p->path), p->base);
+        return ANSWER(FAILED);
+    }
+    if (now->rebooted)
+        return ANSWER(YES);
+    err_set(words, ERR_UNKNOWN, "%s was terminated, and the host has not rebooted (see %s.log)",
+            basename(p->path), p->base);
+    /* Only systemd can tell that no reboot is under way. */
+    return p->conf->systemd ? ANSWER(FAILED) : ANSWER(NOT_YET);
+}
+
 static Skein__RollAnswer look_work(const struct program *p, const struct hv_findings *findings,
                                    struct err *words)
 {
@@ -313,16 +357,9 @@ static Skein__RollAnswer look_work(const struct program *p, const struct hv_find
         return ANSWER(NOT_YET);
     if (!now.begun)
         return keep_findings(p, findings, words) < 0 ? ANSWER(FAILED) : begin(p, words);
-    if (now.status < 0 && !now.rebooted)
-        return runs(p, words);
-    if (goes_down(p->conf)) {
-        err_set(words, ERR_UNAVAILABLE, "the host is about to shut down or reboot");
-        return ANSWER(NOT_YET);
-    }
-    if (now.status > 0 && !(now.status > SIGNALLED && now.rebooted)) {
-        ended(p, now.status, words);
-        return ANSWER(FAILED);
-    }
+    Skein__RollAnswer end = judge_end(p, &now, words);
+    if (end != ANSWER(YES))
+        return end;
     if (p->conf->root != NULL && check_served_storage(p, words) < 0)
         return ANSWER(NOT_YET);
     const struct hv_finding *wrong = find_new(p, findings);

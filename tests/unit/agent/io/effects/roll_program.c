@@ -103,10 +103,10 @@ static void a_question_that_fails_is_no_answer(void **state _unused_)
 
 static void a_reboot_ends_it_and_the_host_has_to_be_well(void **state _unused_)
 {
-    script("patch", "kill -9 $PPID; echo rebooting");
+    script("patch", "kill -TERM 0");
     script("patch.well", "test -e mounted");
     findings = (struct hv_findings){.items = {{.code = "OLD"}, {.code = "NEW"}}, .n = 1};
-    until(ANSWER(NOT_YET), "patch is running: rebooting");
+    until(ANSWER(NOT_YET), "patch was terminated");
     put("boot", 0644, "second\n");
     findings.n = 2;
     until(ANSWER(NOT_YET), "doctor reports NEW");
@@ -114,6 +114,22 @@ static void a_reboot_ends_it_and_the_host_has_to_be_well(void **state _unused_)
     until(ANSWER(NOT_YET), "patch.well exited with status 1");
     put("mounted", 0644, "");
     until(ANSWER(YES), "");
+}
+
+static void a_crash_is_no_success(void **state _unused_)
+{
+    script("patch", "echo flashing; kill -KILL 0");
+    until(ANSWER(NOT_YET), "patch is running: flashing");
+    put("boot", 0644, "second\n");
+    until(ANSWER(FAILED), "the host crashed or lost power before patch had finished");
+}
+
+static void a_reboot_does_not_excuse_a_killed_script(void **state _unused_)
+{
+    script("patch", "kill -KILL $$");
+    until(ANSWER(FAILED), "status 137");
+    put("boot", 0644, "second\n");
+    until(ANSWER(FAILED), "status 137");
 }
 
 int main(void)
@@ -124,6 +140,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(only_roots_files_run, begin, end),
         cmocka_unit_test_setup_teardown(a_question_that_fails_is_no_answer, begin, end),
         cmocka_unit_test_setup_teardown(a_reboot_ends_it_and_the_host_has_to_be_well, begin, end),
+        cmocka_unit_test_setup_teardown(a_crash_is_no_success, begin, end),
+        cmocka_unit_test_setup_teardown(a_reboot_does_not_excuse_a_killed_script, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
