@@ -168,6 +168,8 @@ static int take_sources(struct evaluation *e, struct err *err)
             e->is_source[i] = m->hosts[i].n_vms > 0;
     }
     for (int i = 0; i < m->n_hosts; i++) {
+        if (e->only_source != NULL && !text_is(m->hosts[i].name, e->only_source))
+            e->is_source[i] = false;
         if (!e->is_source[i])
             continue;
         e->sources[e->n_sources++] = i;

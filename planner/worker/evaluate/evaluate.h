@@ -25,8 +25,9 @@ struct evaluation {
 
     /* May be set beforehand: it is then borrowed, and unchanged after evaluation_done(). */
     struct model *model;
-    int64_t part_moves; /* if not 0, plan only this many of the migrations */
-    bool is_preview;    /* plan all VMs together, whatever approval rules apply to them */
+    int64_t part_moves;      /* if not 0, plan only this many of the migrations */
+    bool is_preview;         /* plan all VMs together, whatever approval rules apply to them */
+    const char *only_source; /* if not NULL, the policy's other sources are left alone */
 
     /* The rest is evaluation_run()'s. */
     struct policy policy;

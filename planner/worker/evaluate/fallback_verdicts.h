@@ -10,7 +10,7 @@
 
 /* Plans the drains again. `fallbacks` is [{"vm": UUID, "action": ID}]. *ret is {"pairs":
  * [{"action", "message"}]}, with each action whose VM the new plan would migrate, or for which it
- * would first wake a host or wait. */
+ * would first wake a host or wait. A search that is cut short justifies no stop. */
 int fallback_verdicts_run(const struct worker_request *req, struct sandbox_clock *clock,
                           const json_t *fallbacks, json_t **ret, struct err *err);
 

@@ -4,6 +4,7 @@
 #include "planner/core/model/fleet_json.h"
 #include "planner/core/model/shipped.h"
 #include "planner/core/round.h"
+#include "planner/worker/evaluate/fallback_verdicts.h"
 #include "planner/worker/plan/planning.h"
 #include "planner/worker/request.h"
 #include "proto/canon.h"
@@ -172,6 +173,48 @@ static void a_drain_does_what_its_preview_shows(void **state _unused_)
         blocked += json_array_size(outcome(preview, "blocked"));
     }
     assert_true(moves > SNAPSHOTS && blocked > SNAPSHOTS);
+}
+
+static bool may_stop(const struct trial *t, const char *vm, int64_t effort)
+{
+    _cleanup_(freep) char *text = json_dumps(t->snapshot, JSON_REAL_PRECISION(12));
+    struct worker_request task = {.snapshot = text,
+                                  .snapshot_len = strlen(text),
+                                  .policy = t->policy,
+                                  .policy_len = strlen(t->policy),
+                                  .policy_name = "drain.lua",
+                                  .params = t->params,
+                                  .power = true,
+                                  .effort = effort,
+                                  .limits = {.lua_ms = 60000}};
+    _cleanup_json_ json_t *stops = json_pack("[{s:s, s:s}]", "vm", vm, "action", "a1");
+    _cleanup_json_ json_t *verdicts = NULL;
+    struct err err = {0};
+    worker_limits_default(&task.limits);
+    assert_ok(fallback_verdicts_run(&task, NULL, stops, &verdicts, &err), &err);
+    return json_array_size(json_at(verdicts, "pairs")) == 0;
+}
+
+static void a_short_search_stops_no_vm_that_can_migrate(void **state _unused_)
+{
+    size_t n_judged = 0;
+    for (uint64_t seed = 1; seed <= 60; seed++) {
+        _cleanup_(trial_done) struct trial t;
+        trial_begin(&t, seed);
+        _cleanup_json_ json_t *hosts = json_pack("[s, s]", "h0", "h1");
+        start_drain(&t, hosts, "shutdown");
+        _cleanup_json_ json_t *plan = policy_plan(&t);
+        _cleanup_json_ json_t *routes = planned_routes(plan);
+        JSON_EACH (route, routes) {
+            const char *vm = json_string_value(json_array_get(route, 0));
+            if (!json_list_contains(hosts, json_string_value(json_array_get(route, 1))))
+                continue; /* it only makes room */
+            if (may_stop(&t, vm, 1))
+                fail_msg("seed %llu: %s is stopped", (unsigned long long)seed, vm);
+            n_judged++;
+        }
+    }
+    assert_true(n_judged > 20);
 }
 
 static void a_waiting_plan_hides_no_obstacle(void **state _unused_)
@@ -388,6 +431,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_drain_does_what_its_preview_shows),
+        cmocka_unit_test(a_short_search_stops_no_vm_that_can_migrate),
         cmocka_unit_test(a_waiting_plan_hides_no_obstacle),
         cmocka_unit_test(a_waiting_plan_for_another_host_is_not_kept),
         cmocka_unit_test(a_rolling_update_begins_as_forecast),
