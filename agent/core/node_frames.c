@@ -286,7 +286,7 @@ static void reply_received(struct node *node, struct step *s, const char *from,
         reserve_reply(node->reserve, s, from, reply);
         break;
     case OWNER_LEADER:
-        driver_reply(leader_get_driver(node->duty), s, node->view, node->state, from, reply);
+        leader_reply(node->duty, s, node->view, node->state, from, reply);
         break;
     case OWNER_API:
         api_reply(node->api, &context, from, reply);

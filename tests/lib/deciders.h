@@ -28,9 +28,9 @@ static void deliver(struct world *w, struct message *m)
         if (!m->to_voter)
             deliver_to_host(w, m);
         else if (w->host_up[m->host] && m->kind == M_REPLY)
-            WITH_STEP(w, m->voter,
-                      driver_reply(leader_get_driver(me->d), s, me->view, me->st,
-                                   host_names[m->host], m->frame->reply));
+            WITH_STEP(
+                w, m->voter,
+                leader_reply(me->d, s, me->view, me->st, host_names[m->host], m->frame->reply));
         else if (w->host_up[m->host])
             WITH_STEP(w, m->voter,
                       driver_report(leader_get_driver(me->d), s, me->view, me->st,

@@ -198,6 +198,8 @@ static void deliver_to_host(struct world *w, struct message *m)
         hear_start(w, m, r->query, true);
     else if (r->kind_case == SKEIN__REQUEST__KIND_LOOK)
         hear_look(w, m, r->look);
+    else if (r->kind_case == SKEIN__REQUEST__KIND_VOTERS) /* any reply answers a probe */
+        reply_error(w, m, ERR_UNSUPPORTED, "these hosts know no voters");
 }
 
 static void send_report(struct world *w, struct journal *j)

@@ -57,6 +57,7 @@
     X(P_RELIEF, "P12", "the optimising policy relieves a saturated host") \
     X(P_QUORUM, "P13", "the sleeping voter restores a lost quorum") \
     X(P_RESERVE, "P14", "a full queue refuses no urgent command, and drops no unique alert") \
+    X(P_KEPT_QUORUM, "P15", "no unforced command and no change of the voters gives the quorum away") \
     X(T_STATE, "T1", "an accepted command has changed the replicated state") \
     X(T_RESTRICTION, "T2", "no migration begins against a freeze or a cordon") \
     X(T_ACTION, "T3", "a successful action has taken place") \
@@ -66,7 +67,7 @@
     X(T_HOSTS, "T7", "exactly the members are listed, each in its true state or as unknown") \
     X(T_HEALTH, "T8", "a dead host, a hot room and a VM that is down are findings") \
     X(T_HEAT, "T9", "automatic work uses no room that was reported to be failing") \
-    X(T_WAKE, "T10", "no wake command is sent during a freeze, or to a removed host") \
+    X(T_WAKE, "T10", "no removed host is woken, and only a voter during a freeze") \
     X(T_RESTART, "T11", "a restart of all agents changes no verdict") \
     X(T_EMPTY, "T12", "no VM runs on or migrates to a drained host that is reported as empty") \
     X(T_SELECTION, "T13", "a VM that high availability selects is protected") \
@@ -187,6 +188,8 @@ struct all_host {
     msec unwell_at;             /* when it last had a fault or was off */
     msec well_at;               /* when it had last been without a fault for a while */
     msec ready_at;              /* when its hypervisor last responded */
+    msec running_at;            /* when its agent was last seen running */
+    bool was_voter;             /* at the last look */
     msec asleep_at;             /* when it last was */
     msec vote_needed_at;        /* when it last was a voter that had to be awake */
     bool was_seen_awake;        /* it has been well since its last standby */
@@ -356,6 +359,8 @@ void all_let_reserve_sleep(struct sim *s); /* before the agents start */
 bool all_is_voter_wake_forbidden(const struct sim *s);
 void all_note_needed_voters(struct sim *s); /* sets all_host.vote_needed_at */
 void all_check_quorum(struct sim *s);
+/* For a command that was sent at `sent_at` without force, and has been accepted. */
+void all_check_order_is_safe(struct sim *s, const json_t *command, msec sent_at);
 
 /* ---- all_faults.c ---- */
 
@@ -380,7 +385,8 @@ void all_check_restart(struct sim *s);      /* of a cluster at rest; sends reque
 
 /* Takes the command. Returns true if it was accepted. */
 bool all_send_as(struct sim *s, const char *user, json_t *command);
-bool all_send(struct sim *s, json_t *command); /* as the admin */
+bool all_send(struct sim *s, json_t *command);  /* as the admin */
+bool all_force(struct sim *s, json_t *command); /* likewise, as with --force */
 bool all_send_about_plan(struct sim *s, const char *user, const char *type, const char *plan);
 json_t *all_get(struct sim *s, const char *path); /* a new reference, or NULL */
 /* Returns a new reference to the answer or the refusal, or NULL after a timeout. */

@@ -79,13 +79,15 @@ void all_post(struct sim *s, const char *path, const char *query, const char *us
     send_to_leader(s, ++s->people.nonce, &call);
 }
 
-bool all_send_as(struct sim *s, const char *user, json_t *command)
+static bool send(struct sim *s, const char *user, json_t *command, bool is_forced)
 {
     _cleanup_json_ json_t *owned = command;
     if (command == NULL)
         return false;
     const struct command_row *row = command_find_definition_by_type(text_of(owned, "type"), NULL);
-    _cleanup_(freep) char *path = signed_path(row->route, text_at(command, "plan"));
+    _cleanup_(freep) char *route = signed_path(row->route, text_at(command, "plan"));
+    _cleanup_(freep) char *path = xasprintf("%s%s", route, is_forced ? "?force=1" : "");
+    msec sent_at = s->now;
     _cleanup_(freep) char *envelope = people_sign(s, user, json_incref(command));
     if (s->conf.trace) {
         _cleanup_(freep) char *text = json_dumps(command, JSON_COMPACT);
@@ -99,6 +101,8 @@ bool all_send_as(struct sim *s, const char *user, json_t *command)
         return false;
     }
     all_check_effect(s, command, s->all->answer);
+    if (!is_forced)
+        all_check_order_is_safe(s, command, sent_at);
     if (text_is(row->type, "ha-enable"))
         s->ha->fences_per_hour =
             MAX(s->ha->fences_per_hour, (unsigned)json_integer_at_path(command, "fences_per_hour"));
@@ -107,6 +111,16 @@ bool all_send_as(struct sim *s, const char *user, json_t *command)
         s->all->backup = json_dumps(s->all->answer, JSON_COMPACT | JSON_ENSURE_ASCII);
     }
     return true;
+}
+
+bool all_send_as(struct sim *s, const char *user, json_t *command)
+{
+    return send(s, user, command, false);
+}
+
+bool all_force(struct sim *s, json_t *command)
+{
+    return send(s, ALL_ADMIN, command, true);
 }
 
 bool all_send(struct sim *s, json_t *command)

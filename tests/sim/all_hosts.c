@@ -28,17 +28,6 @@ static void keep_running(struct sim *s, int host)
     *service = *service == SERVICE_OFF ? SERVICE_NORMAL : SERVICE_MAINTENANCE;
 }
 
-/* Until a failure is noticed, the leader can give a vote to a host that has just lost power. */
-static void restore_quorum(struct sim *s)
-{
-    for (int i = 0; i < s->n_hosts; i++) {
-        if (has_quorum_without(s, -1) || !all_is_voter(s, i) || !all_stays_off(s, i))
-            continue;
-        keep_running(s, i);
-        all_press_power_button(s, i);
-    }
-}
-
 void all_retire_hosts(struct sim *s)
 {
     json_t *names = json_array();
@@ -46,7 +35,7 @@ void all_retire_hosts(struct sim *s)
         if (all_is_retired(s, i) && s->all->hosts[i].service != SERVICE_OFF)
             json_array_append_new(names, json_string(s->hosts[i].name));
     _cleanup_json_ json_t *command = json_pack("{s:s, s:o}", "type", "maintenance", "hosts", names);
-    if (json_array_size(names) > 0 && all_send(s, json_incref(command)))
+    if (json_array_size(names) > 0 && all_force(s, json_incref(command)))
         sim_wait(s, ALL_NOTICED_MS); /* other hosts take over their votes */
     for (int i = 0; i < s->n_hosts; i++) {
         if (!all_stays_off(s, i))
@@ -59,7 +48,6 @@ void all_retire_hosts(struct sim *s)
     if (all_count_serving_hosts(s) == s->n_hosts)
         return;
     for (msec until = s->now + ELECTION_LIMIT_MS; !all_has_stable_leader(s) && !s->failed;) {
-        restore_quorum(s);
         sim_wait(s, ALL_STEP_MS);
         all_require(s, R_REST, s->now < until, "there is no stable leader after the retirement");
     }
@@ -118,7 +106,7 @@ void all_remove_host(struct sim *s)
     if (host < s->n_voters || find_removed_host(s) >= 0) /* rules name the first hosts */
         return;
     struct sim_host *h = &s->hosts[host];
-    if (!all_send(s, json_pack("{s:s, s:[s]}", "type", "maintenance", "hosts", h->name)))
+    if (!all_force(s, json_pack("{s:s, s:[s]}", "type", "maintenance", "hosts", h->name)))
         return;
     sim_wait(s, ALL_STEP_MS);
     if (!is_dispensable(s, host)) /* a VM or a vote was already on its way */
@@ -129,7 +117,7 @@ void all_remove_host(struct sim *s)
     all_get_room(s, host)->reported_at = 0; /* it may have been the only witness of the heat */
     agent_crash(s, h, 0);
     sim_wait(s, ALL_NOTICED_MS);
-    all_send(
+    all_force(
         s, json_pack("{s:s, s:[s], s:b}", "type", "restore", "hosts", h->name, "no_return", true));
 }
 
@@ -224,6 +212,8 @@ void all_check_restart(struct sim *s)
     /* The freeze keeps the facts the same. */
     if (!all_send(s, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 3600)))
         return;
+    if (json_at(s->all->answer, "wakes_voter") != NULL)
+        sim_wait(s, s->days->wake_ms + ALL_NOTICED_MS);
     if (all_percent(s, 50))
         fail_one_host(s);
     msec began = all_wall(s);

@@ -324,8 +324,13 @@ static void end_restrictions(struct sim *s)
         roll = state_roll(s->witness);
         bool is_updating =
             !roll_is_over(roll) && admin_is_taken(state_admin(s->witness), name, roll->id);
-        if (!all_is_open(s, i) && !is_updating && !all_is_retired(s, i))
-            all_send(s, json_pack("{s:s, s:[s]}", "type", "restore", "hosts", name));
+        if (all_is_open(s, i) || is_updating || all_is_retired(s, i))
+            continue;
+        /* As a refusal advises, the user checks that no update program runs, and insists. */
+        _cleanup_json_ json_t *restore =
+            json_pack("{s:s, s:[s]}", "type", "restore", "hosts", name);
+        if (!all_send(s, json_incref(restore)) && s->now >= s->all->hosts[i].update_ends_at)
+            all_force(s, json_incref(restore));
     }
 }
 

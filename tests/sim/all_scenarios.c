@@ -167,7 +167,8 @@ static void dead_host_enters_maintenance(struct sim *s)
 {
     ha_power_off(s, &s->hosts[HV4], 10 * MINUTE);
     EXPECT_WITHIN(s, 90000, has_finding(s, "SKEIN_HOST_SILENT"));
-    send_for_hosts(s, "maintenance", HV4);
+    EXPECT(s, !try_for_hosts(s, "maintenance", HV4));
+    force_for_hosts(s, "maintenance", HV4);
     EXPECT_WITHIN(s, 30000, !has_finding(s, "SKEIN_HOST_SILENT"));
     EXPECT(s, has_finding(s, "SKEIN_VMS_DOWN"));
 }

@@ -94,7 +94,7 @@ static void start_waits_for_former_host(struct sim *s)
 static void start_gives_up_former_host(struct sim *s)
 {
     start_beside_former_host(s, 6 * MINUTE);
-    send_for_hosts(s, "maintenance", HV4);
+    force_for_hosts(s, "maintenance", HV4);
     run_for(s, ALL_NOTICED_MS);
     _cleanup_json_ json_t *cluster = all_get(s, "/v1/cluster");
     EXPECT(s, json_path_equals(cluster, "progress.code", "incomplete"));
@@ -108,7 +108,7 @@ static void start_gives_up_failed_host(struct sim *s)
     run_for(s, 2 * MINUTE);
     EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
     EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_START_WAITS"));
-    send_for_hosts(s, "maintenance", HV4);
+    force_for_hosts(s, "maintenance", HV4);
     run_for(s, ALL_NOTICED_MS);
     _cleanup_json_ json_t *answer = all_get(s, "/v1/progress?kind=start");
     EXPECT(s, json_path_equals(answer, "progress.code", "incomplete"));

@@ -231,7 +231,7 @@ static void host_with_crashed_vm_dies(struct sim *s)
     EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_VMS_DOWN"));
     ha_power_off(s, &s->hosts[HV4], 5 * MINUTE);
     run_for(s, MINUTE);
-    send_for_hosts(s, "maintenance", HV4);
+    force_for_hosts(s, "maintenance", HV4);
     run_for(s, 2 * MINUTE);
 }
 

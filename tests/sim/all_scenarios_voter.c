@@ -48,31 +48,126 @@ static void survivor_restarts_beside_sleeper(struct sim *s)
     expect_quorum_to_return(s);
 }
 
-static void freeze_keeps_voter_asleep(struct sim *s)
+static void freeze(struct sim *s)
 {
-    find_leader_beside_sleeper(s);
-    EXPECT(s, all_send(s, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 600)));
-    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_NO_FAULT_TOLERANCE"));
-    run_for(s, ALL_STEP_MS); /* the follower learns that the freeze is committed */
-    ha_power_off(s, &s->hosts[HV1], 10 * MINUTE);
-    run_for(s, 5 * MINUTE);
-    EXPECT(s, s->hosts[ALL_SPARE_VOTER].asleep);
-    EXPECT_WITHIN(s, 5 * MINUTE + s->days->wake_ms, !s->hosts[ALL_SPARE_VOTER].asleep);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 3600)));
 }
 
-/* The follower never learns that the end of the freeze is committed. */
-static void leader_fails_as_freeze_ends(struct sim *s)
+static void freeze_wakes_voter(struct sim *s)
 {
-    int leader = find_leader_beside_sleeper(s);
-    EXPECT(s, all_send(s, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 3600)));
-    run_for(s, ALL_NOTICED_MS);
-    people_command(s, json_pack("{s:s}", "type", "unfreeze"));
-    for (msec until = s->now + MINUTE; all_is_frozen(s) && s->now < until;)
-        sim_wait(s, 1);
-    EXPECT(s, !all_is_frozen(s));
-    ha_power_off(s, &s->hosts[leader], 10 * MINUTE);
-    run_for(s, 5 * MINUTE);
+    find_leader_beside_sleeper(s);
+    freeze(s);
+    EXPECT(s, json_path_equals(s->all->answer, "wakes_voter", s->hosts[ALL_SPARE_VOTER].name));
+    EXPECT_WITHIN(s, s->days->wake_ms + MINUTE, !s->hosts[ALL_SPARE_VOTER].asleep);
+    run_for(s, 2 * MINUTE);
+    EXPECT(s, !s->hosts[ALL_SPARE_VOTER].asleep && !has_finding(s, "SKEIN_NO_FAULT_TOLERANCE"));
+}
+
+/* The orders keep the voter in standby only while there is a quorum. */
+static void orders_yield_to_quorum(struct sim *s)
+{
+    find_leader_beside_sleeper(s);
+    send_for_hosts(s, "cordon", ALL_SPARE_VOTER);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s}}", "type", "config-set", "values",
+                                    "tag.host.hv2/standby", "keep")));
+    freeze(s);
+    run_for(s, 2 * MINUTE);
     EXPECT(s, s->hosts[ALL_SPARE_VOTER].asleep);
+    ha_power_off(s, &s->hosts[HV1], 10 * MINUTE);
+    agent_crash(s, &s->hosts[HV3], AGENT_RESTART_MS);
+    expect_quorum_to_return(s);
+}
+
+static void survivor_boots_after_shutdown(struct sim *s)
+{
+    find_leader_beside_sleeper(s);
+    shut_cluster_down(s);
+    run_for(s, 2 * MINUTE);
+    ha_power_off(s, &s->hosts[HV1], 15 * MINUTE);
+    run_for(s, 2 * MINUTE);
+    EXPECT(s, s->hosts[ALL_SPARE_VOTER].asleep);
+    ha_power_off(s, &s->hosts[HV3], MINUTE);
+    EXPECT_WITHIN(s, s->days->wake_ms + 5 * MINUTE, all_has_stable_leader(s));
+}
+
+static void maintenance_beside_sleeper(struct sim *s)
+{
+    find_leader_beside_sleeper(s);
+    EXPECT(s, !try_for_hosts(s, "maintenance", ALL_SPARE_VOTER));
+    EXPECT(s, !try_for_hosts(s, "maintenance", HV3));
+    send_for_hosts(s, "cordon", ALL_SPARE_VOTER);
+    EXPECT(s, !try_for_hosts(s, "maintenance", HV3));
+    force_for_hosts(s, "maintenance", ALL_SPARE_VOTER);
+}
+
+/* Returns the leader. The other two voters are (leader + 1) % 3 and (leader + 2) % 3. */
+static int find_leader(struct sim *s)
+{
+    run_for(s, MINUTE);
+    EXPECT(s, all_has_stable_leader(s));
+    return MAX(s->agreement.leader, 0);
+}
+
+static void second_voter_stays_in_service(struct sim *s)
+{
+    int leader = find_leader(s), first = (leader + 1) % 3, second = (leader + 2) % 3;
+    EXPECT(s, !all_send(s, json_pack("{s:s, s:[s, s]}", "type", "maintenance", "hosts",
+                                     s->hosts[first].name, s->hosts[second].name)));
+    send_for_hosts(s, "maintenance", first);
+    EXPECT(s, !try_for_hosts(s, "maintenance", second));
+    send_for_hosts(s, "restore", first);
+    ha_power_off(s, &s->hosts[first], 3 * MINUTE); /* the leader has not noticed that yet */
+    EXPECT(s, !try_for_hosts(s, "maintenance", second));
+    EXPECT(s, !try_for_hosts(s, "maintenance", first));
+    force_for_hosts(s, "maintenance", second);
+}
+
+static void vote_avoids_dead_host(struct sim *s)
+{
+    int leader = find_leader(s), serviced = (leader + 1) % 3, dead = (leader + 2) % 3;
+    ha_power_off(s, &s->hosts[dead], 5 * MINUTE);
+    ha_power_off(s, &s->hosts[HV4], 5 * MINUTE);
+    force_for_hosts(s, "maintenance", serviced);
+    run_for(s, MINUTE);
+    EXPECT(s, all_is_voter(s, serviced) && all_has_stable_leader(s));
+}
+
+static void vote_moves_for_maintenance(struct sim *s)
+{
+    int leader = find_leader(s), serviced = (leader + 1) % 3, dead = (leader + 2) % 3;
+    ha_power_off(s, &s->hosts[dead], 5 * MINUTE);
+    run_for(s, 30000);
+    send_for_hosts(s, "maintenance", serviced);
+    EXPECT_WITHIN(s, 45000, all_is_voter(s, HV4) && !all_is_voter(s, serviced));
+}
+
+static void shutdown_waits_for_silent_host(struct sim *s)
+{
+    send_for_hosts(s, "maintenance", HV4);
+    agent_crash(s, &s->hosts[HV4], 4 * MINUTE);
+    run_for(s, MINUTE);
+    shut_cluster_down(s);
+    run_for(s, 2 * MINUTE);
+    _cleanup_json_ json_t *answer = all_get(s, "/v1/progress?kind=shutdown");
+    EXPECT(s, json_path_equals(answer, "progress.code", "host-silent"));
+}
+
+static void restore_waits_for_script(struct sim *s)
+{
+    struct all_host *host = &s->all->hosts[HV4];
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "roll", "hosts", "hv4", "program",
+                                    "update")));
+    EXPECT_WITHIN(s, 3 * MINUTE, host->updated[0] != '\0');
+    host->update_ends_at = s->now + 5 * MINUTE;
+    EXPECT(s, !try_for_hosts(s, "restore", HV4));
+    send_for_hosts(s, "cordon", HV4); /* this stops the update */
+    run_for(s, ALL_NOTICED_MS);
+    EXPECT(s, all_try_command(s, "roll-cancel"));
+    EXPECT(s, !try_for_hosts(s, "uncordon", HV4));
+    run_for(s, 5 * MINUTE);
+    force_for_hosts(s, "restore", HV4);
+    send_for_hosts(s, "cordon", HV4);
+    send_for_hosts(s, "uncordon", HV4);
 }
 
 static void drain_wakes_sleeper(struct sim *s)
@@ -262,11 +357,18 @@ const struct all_scenario all_voter_scenarios[] = {
      .play = link_breaks_beside_sleeper},
     {"witness-restarts-beside-sleeper", 3, SLEEPER " ha witness", "11",
      .play = survivor_restarts_beside_sleeper},
-    {"freeze-keeps-voter-asleep", 3, SLEEPER, "1133", .play = freeze_keeps_voter_asleep},
+    {"freeze-wakes-voter", 3, SLEEPER, "1133", .play = freeze_wakes_voter},
+    {"orders-yield-to-quorum", 3, SLEEPER, "1133", .play = orders_yield_to_quorum},
+    {"survivor-boots-after-shutdown", 3, SLEEPER, "1133", .play = survivor_boots_after_shutdown},
+    {"maintenance-beside-sleeper", 3, SLEEPER, "1133", .play = maintenance_beside_sleeper},
+    {"second-voter-stays-in-service", 3, "", "123", .play = second_voter_stays_in_service},
+    {"vote-avoids-dead-host", 4, "voters", "123", .play = vote_avoids_dead_host},
+    {"vote-moves-for-maintenance", 4, "voters", "123", .play = vote_moves_for_maintenance},
+    {"shutdown-waits-for-silent-host", 4, "", "123", .play = shutdown_waits_for_silent_host},
+    {"restore-waits-for-script", 4, "", "1234", .play = restore_waits_for_script},
     {"sleeper-is-woken-twice", 3, SLEEPER, "11", .play = sleeper_is_woken_twice},
     {"drain-beside-paused-wake", 3, SLEEPER, "11", .play = drain_beside_paused_wake},
     {"drain-wakes-sleeper", 3, SLEEPER, "11", .play = drain_wakes_sleeper},
-    {"leader-fails-as-freeze-ends", 3, SLEEPER, "1133", .play = leader_fails_as_freeze_ends},
     {"relief-behind-ignored-wake", 3, SLEEPER " cooling", "1111",
      .play = relief_behind_ignored_wake},
     {"relief-behind-refused-wake", 3, SLEEPER " cooling", "1111",

@@ -53,6 +53,16 @@ static inline void send_for_hosts(struct sim *s, const char *type, int host)
     EXPECT(s, all_send(s, json_pack("{s:s, s:[s]}", "type", type, "hosts", s->hosts[host].name)));
 }
 
+static inline bool try_for_hosts(struct sim *s, const char *type, int host)
+{
+    return all_send(s, json_pack("{s:s, s:[s]}", "type", type, "hosts", s->hosts[host].name));
+}
+
+static inline void force_for_hosts(struct sim *s, const char *type, int host)
+{
+    EXPECT(s, all_force(s, json_pack("{s:s, s:[s]}", "type", type, "hosts", s->hosts[host].name)));
+}
+
 static inline void send_for_host(struct sim *s, const char *type, int host)
 {
     EXPECT(s, all_send(s, json_pack("{s:s, s:s}", "type", type, "host", s->hosts[host].name)));

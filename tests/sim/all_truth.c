@@ -43,8 +43,8 @@ void all_check_order(struct sim *s, const struct hv_move *move)
 void all_check_wake(struct sim *s, int waker, int host)
 {
     bool is_frozen = all_is_ha_frozen(s) && is_known_to(s, waker, s->all->ha_frozen_since);
-    all_require(s, T_WAKE, !is_frozen, "%s wakes %s despite a freeze", s->hosts[waker].name,
-                s->hosts[host].name);
+    all_require(s, T_WAKE, !is_frozen || all_is_voter(s, host), "%s wakes %s despite a freeze",
+                s->hosts[waker].name, s->hosts[host].name);
     all_require(s, T_WAKE, !is_known_to(s, waker, s->all->hosts[host].removed_at),
                 "%s wakes %s, which has been removed", s->hosts[waker].name, s->hosts[host].name);
 }

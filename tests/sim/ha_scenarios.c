@@ -364,8 +364,7 @@ static void start_with_slow_host(struct sim *s)
         expect(s, ha_running_on(s, vm) == slow, "the VMs of the late host start");
     expect(s, has_finding(s, "SKEIN_START_WAITS", broken), "the start still waits for the other");
     for (int i = 0; i < 10; i++) { /* the command may be sent to the broken host */
-        people_command(
-            s, json_pack("{s:s, s:[s]}", "type", "maintenance", "hosts", s->hosts[broken].name));
+        people_force_maintenance(s, broken);
         sim_wait(s, 1000);
     }
     expect(s, state_get_cluster_shutdown_or_start(s->witness) == NULL,

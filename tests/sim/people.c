@@ -184,7 +184,9 @@ static void call(struct sim *s, const char *path, const char *text)
         h = &s->hosts[s->agreement.leader];
     Skein__ApiCall c = SKEIN__API_CALL__INIT;
     c.method = (char *)"POST";
-    c.path = (char *)path;
+    _cleanup_(freep) char *route = xstrdup(path);
+    c.query = route;
+    c.path = strsep(&c.query, "?");
     c.has_body = 1;
     c.body = (ProtobufCBinaryData){.data = (uint8_t *)text, .len = strlen(text)};
     struct event event = {.kind = EVENT_API, .token = ++s->people.nonce, .call = &c};
@@ -393,6 +395,15 @@ void people_command(struct sim *s, json_t *command)
 {
     send_command(s, command,
                  &(struct signing){.person = admin(), .lifetime = 1000 * (msec)ORDER_S});
+}
+
+void people_force_maintenance(struct sim *s, int host)
+{
+    json_t *command =
+        json_pack("{s:s, s:[s]}", "type", "maintenance", "hosts", s->hosts[host].name);
+    _cleanup_(freep) char *text = envelope(
+        s, &(struct signing){.person = admin(), .lifetime = 1000 * (msec)ORDER_S}, command);
+    call(s, "/v1/maintenance?force=1", text);
 }
 
 void people_command_as(struct sim *s, const char *user, msec lifetime, json_t *command)

@@ -3,8 +3,10 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/command_check.h"
 #include "agent/core/api/ha.h"
+#include "agent/core/api/host_order_check.h"
 #include "agent/core/api/listing.h"
 #include "agent/core/api/request_check.h"
+#include "agent/core/execution/voter_wake.h"
 #include "agent/core/orders/cluster_command.h"
 #include "agent/core/orders/command_schema.h"
 #include "agent/core/orders/scheduled_drain.h"
@@ -51,21 +53,6 @@ static int check_fallbacks(const struct api_context *c, const struct admin_comma
     return 0;
 }
 
-/* A host in maintenance may be switched off at once. */
-static int check_sleeping_voter(const struct api_context *c, const struct admin_command *order,
-                                struct err *err)
-{
-    const char *sleeper = sleeping_voter_find_expected(c->step, c->view, c->state);
-    if (sleeper == NULL || order->verb != ADMIN_MAINTENANCE)
-        return 0;
-    for (size_t i = 0; i < order->n_hosts; i++)
-        if (step_votes(c->step->conf, order->hosts[i]) && !text_is(order->hosts[i], sleeper))
-            return err_set(err, ERR_CONFLICT,
-                           "voter %s is in standby, so the quorum needs %s; first run: %s", sleeper,
-                           order->hosts[i], SHELL("skein drain --wait %s", order->hosts[i]));
-    return 0;
-}
-
 /* The voters do not know which hosts and VMs there are: a typing error is caught here. */
 static int check_order(const struct api_context *c, const struct admin_command *order,
                        struct err *err)
@@ -76,7 +63,7 @@ static int check_order(const struct api_context *c, const struct admin_command *
             admin_host(state_admin(c->state), order->hosts[i]) == NULL)
             return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein host list",
                            order->hosts[i]);
-    if (check_fallbacks(c, order, err) < 0 || check_sleeping_voter(c, order, err) < 0)
+    if (check_fallbacks(c, order, err) < 0)
         return -(int)err->code;
     if ((order->verb == ADMIN_HOLD || order->verb == ADMIN_RELEASE_ALL ||
          order->verb == ADMIN_EXCEPT) &&
@@ -175,6 +162,13 @@ static int admit_vote(const struct api_context *c, const struct trust_command *t
     return api_leads(c) ? api_check_request(c, vote, err) : 0;
 }
 
+static void name_woken_voter(const struct api_context *c, json_t *answer)
+{
+    const char *sleeper = sleeping_voter_find(c->step, c->view, c->state);
+    if (sleeper != NULL && voter_wake_follows_freeze(c->step, c->state, sleeper))
+        json_object_set_new(answer, "wakes_voter", json_string(sleeper));
+}
+
 static int admit_admin(const struct api_context *c, const struct trust_command *t,
                        struct call *call, struct err *err)
 {
@@ -189,7 +183,17 @@ static int admit_admin(const struct api_context *c, const struct trust_command *
     json_object_set_new(call->answer, "hosts", hosts);
     if (order->until != 0)
         json_object_set_new(call->answer, "until", json_string(TIME_TEXT(order->until)));
-    return api_leads(c) ? check_order(c, order, err) : 0;
+    if (!api_leads(c))
+        return 0;
+    if (check_order(c, order, err) < 0)
+        return -(int)err->code;
+    if (order->verb == ADMIN_FREEZE && !order->keeps_ha)
+        name_woken_voter(c, call->answer);
+    if (call->is_forced)
+        return 0;
+    int rc = api_check_host_order(c, order, call->caller.arrived, err);
+    call->awaits_hosts = rc == -ERR_STALE;
+    return rc;
 }
 
 static int admit_policy(const struct api_context *c _unused_, const struct trust_command *t,
@@ -355,7 +359,15 @@ void api_command(struct api *api, struct api_context *c, const struct caller *ca
     _cleanup_(trust_command_done) struct trust_command command = {0};
     struct call call = {.stage = CALL_PROPOSED, .caller = *caller};
     struct err err = {0};
-    if (admit(c, r, route, &command, &call, &err) < 0) {
+    _cleanup_(freep) char *force = api_query_text(r->query, "force");
+    call.is_forced = text_is(force, "1") || text_is(force, "true");
+    int rc = admit(c, r, route, &command, &call, &err);
+    if (call.awaits_hosts && c->step->now.mono - caller->arrived < PROBE_TIMEOUT_MS) {
+        if (api_repeat_soon(api, c, caller, r, &err) < 0)
+            api_answer_err(c, caller, &err);
+    } else if (rc < 0) {
+        if (call.awaits_hosts) /* they have not answered */
+            err.code = ERR_CONFLICT;
         audit_refusal(c, caller, r, command.person, &err);
         api_answer_status(
             c, caller, r->body_len > GATE_ENVELOPE_MAX ? 413 : api_status_of_command(&err), &err);

@@ -40,7 +40,7 @@ int api_publish_roots(struct api *api, struct api_context *c, const struct calle
         return api_hand_on(api, c, caller, r, false, err);
     if (api_wait_for_roster(api, c, caller, r))
         return 0;
-    if (leader_check_publication(c->step, c->state, &p.roots, p.ancestors, err) < 0 ||
+    if (leader_check_publication(c->step, c->view, c->state, &p.roots, p.ancestors, err) < 0 ||
         !api_can_wait(api, err))
         return -(int)err->code;
     if (trust_digest(p.roots.roster, p.roots.crl) == state_roots(c->state)->digest) {

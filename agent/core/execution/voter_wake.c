@@ -7,6 +7,7 @@
 #include "agent/core/orders/freeze.h"
 #include "agent/core/permits/standby_approval.h"
 #include "agent/core/state/hosts.h"
+#include "planner/core/quorum.h"
 #include "proto/base/texts.h"
 #include "proto/codec.h"
 
@@ -16,6 +17,7 @@
 #define LEADERLESS_MS 10000   /* several elections with the default timeout */
 #define REPEAT_MS 30000       /* after a command that worked, because a packet may be lost */
 #define RETRY_MS 5000         /* after a failure, or while the host is still shutting down */
+#define CALM_RETRY_MS 600000  /* after a failure while the quorum lasts, to spare the BMC */
 #define COMMAND_TIMEOUT_MS 180000
 /* After this agent's start, a voter that is still running may yet enter its approved standby. */
 #define STANDBY_BEGINS_MS 60000
@@ -37,6 +39,7 @@ struct voter_wake {
 
     uint64_t job;      /* 0: no command is running */
     msec command_at;   /* mono: when the next command is due */
+    msec failed_at;    /* mono: of the last command; 0: it has not failed */
     bool has_sent;     /* any command has been sent */
     bool has_worked;   /* any command has worked */
     struct err result; /* of the last command */
@@ -86,16 +89,22 @@ void voter_wake_load(struct voter_wake *w, const Skein__JournalRecord *record)
 int voter_wake_check_allowed(const struct step *s, const struct state *state, const char *host,
                              struct err *err)
 {
-    if (admin_find_freeze_blocking_ha(state_admin(state), s->now.wall) != NULL)
-        return err_set(err, ERR_CONFLICT, "the cluster is frozen");
     if (standby_approval_check_rules(s, err) < 0)
         return -(int)err->code;
-
-    /* An approved wake-up, as in a wake test, applies to a drained host too. */
+    /* A user's request to wake the host overrides its maintenance. */
     const struct plan *wake = state_find_wake_plan(state, host);
-    if (wake != NULL && plan_state_running(wake->state))
-        return state_check_power_on(state, host, wake, err);
-    return state_check_unasked_wake(state, host, err);
+    bool is_requested = wake != NULL && plan_state_running(wake->state);
+    return state_check_power_on(state, host, is_requested ? wake : NULL, err);
+}
+
+/* Such a freeze precedes work on the network or the power, when a failure is most likely and the
+ * BMC may be out of reach. */
+bool voter_wake_follows_freeze(const struct step *s, const struct state *state, const char *host)
+{
+    struct quorum_seats seats = {.n = {[SEAT_UP] = s->conf->n_voters - 1, [SEAT_WAKING] = 1}};
+    if (quorum_survives_failure(seats))
+        return false;
+    return state_check_unasked_wake(state, host, &(struct err){0}) == 0;
 }
 
 int voter_wake_check_approval_is_stored(const struct step *s, const struct view *view,
@@ -204,7 +213,8 @@ static bool has_returned(struct voter_wake *w, const struct step *s)
     return w->ends_if_awake != 0 && reports_is_awake(h, s, w->ends_if_awake);
 }
 
-/* The journal has the verdict too, because a restarted voter may not know the orders. */
+/* The journal has the verdict too, because a restarted voter may not know the orders. No order that
+ * ends by itself may therefore be an obstacle. */
 static void follow_orders(struct voter_wake *w, struct step *s)
 {
     struct err why = {0};
@@ -250,14 +260,36 @@ static bool has_voter_stopped(const struct voter_wake *w, const struct step *s)
     return false;
 }
 
+/* The hosts of a cluster shutdown go down one after another. An agent that has started since then
+ * needs the quorum to start the cluster. */
+static bool is_shutting_down(const struct voter_wake *w, const struct step *s)
+{
+    const Skein__Freeze *freeze = admin_find_freeze_blocking_ha(state_admin(w->state), s->now.wall);
+    return freeze != NULL && freeze->shutdown && freeze->since_ms > s->conf->incarnation;
+}
+
+static bool is_due_for_freeze(const struct voter_wake *w, const struct step *s)
+{
+    const Skein__Freeze *freeze = admin_find_freeze_blocking_ha(state_admin(w->state), s->now.wall);
+    if (freeze == NULL || freeze->shutdown)
+        return false;
+    if (w->failed_at != 0 && s->now.mono - w->failed_at < CALM_RETRY_MS)
+        return false;
+    return voter_wake_follows_freeze(s, w->state, w->record->host);
+}
+
 static bool is_wake_due(struct voter_wake *w, const struct step *s, const char *leader)
 {
-    size_t n_reachable = quorum_count_reachable_voters(w->view, s->conf, s->now);
-    bool has_quorum = n_reachable > s->conf->n_voters / 2;
+    struct quorum_seats seats = {0};
+    seats.n[SEAT_UP] = quorum_count_reachable_voters(w->view, s->conf, s->now);
+    seats.n[SEAT_AWAY] = s->conf->n_voters - seats.n[SEAT_UP];
+    bool has_quorum = quorum_judge(seats) == QUORUM_KEPT;
     if (leader[0] != '\0' && has_quorum) {
         w->leaderless_since = 0;
-        return false;
+        return is_due_for_freeze(w, s);
     }
+    if (is_shutting_down(w, s))
+        return false;
     if (w->leaderless_since == 0)
         w->leaderless_since = s->now.mono;
     if (!has_quorum && has_voter_stopped(w, s))
@@ -273,7 +305,9 @@ static void send_command(struct voter_wake *w, struct step *s)
     snprintf(job.move.to, sizeof job.move.to, "%s", host);
     snprintf(job.mac, sizeof job.mac, "%s", or_empty(w->record->mac));
     if (!w->has_sent) {
-        effect_notice(s, "there is no quorum; waking voter %s from standby", host);
+        effect_notice(s, "%s; waking voter %s from standby",
+                      w->leaderless_since != 0 ? "there is no quorum" : "the cluster is frozen",
+                      host);
         effect_audit(s, "voter.wake", "{s:s, s:s?}", "about", host, "plan",
                      w->record->standby->permit->plan);
     }
@@ -291,6 +325,7 @@ void voter_wake_hv(struct voter_wake *w, struct step *s, const struct hv_result 
         effect_notice(s, "cannot wake voter %s: %s", w->record->host, result->err.msg);
     w->job = 0;
     w->result = result->err;
+    w->failed_at = has_failed ? s->now.mono : 0;
     w->has_worked = w->has_worked || result->err.code == ERR_OK;
     w->command_at = s->now.mono + (w->has_worked ? REPEAT_MS : RETRY_MS);
 }
@@ -348,6 +383,8 @@ char *voter_wake_describe(const struct voter_wake *w, const struct step *s)
     const char *host = w->record->host, *obstacle = w->record->obstacle;
     if (reports_are_recent(view_find(w->view, host), s))
         return NULL;
+    if (is_shutting_down(w, s))
+        obstacle = "the cluster is shut down";
     if (!w->is_verified)
         obstacle = w->problem.msg;
     if (obstacle != NULL)

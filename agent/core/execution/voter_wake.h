@@ -1,4 +1,4 @@
-/* voter_wake.h - wakes the voter in standby when the cluster has no leader. Pure.
+/* voter_wake.h - wakes the voter in standby when the cluster has no leader or is frozen. Pure.
  *
  * This is the only action without a quorum. Every voter stores the approval of another voter's
  * standby in its journal, and discards it when that voter reports again.
@@ -28,9 +28,12 @@ const char *voter_wake_get_sleeper(const struct voter_wake *w);
  * voter sleeps, or if w is NULL. To be freed. */
 char *voter_wake_describe(const struct voter_wake *w, const struct step *s);
 
-/* Fails if a user has forbidden that wake-up. */
+/* Fails if that wake-up is forbidden. A freeze, a cordon and standby=keep do not forbid it, because
+ * nobody could lift them without a quorum. */
 int voter_wake_check_allowed(const struct step *s, const struct state *state, const char *host,
                              struct err *err);
+/* Returns true if a freeze that suspends high availability would wake this voter at once. */
+bool voter_wake_follows_freeze(const struct step *s, const struct state *state, const char *host);
 /* Fails unless every other voter has reported that it stores the approval of the host's standby. */
 int voter_wake_check_approval_is_stored(const struct step *s, const struct view *view,
                                         const char *host, struct err *err);

@@ -52,9 +52,17 @@ void leader_free(struct leader *d)
     needs_free(d->needs);
     planning_free(d->planning);
     json_decref(d->next_losses);
+    probes_done(&d->term->probes);
     free(d->term->proposals);
     free(d->term);
     free(d);
+}
+
+void leader_reply(struct leader *d, struct step *s, const struct view *view,
+                  const struct state *state, const char *from, const Skein__Reply *reply)
+{
+    if (!probes_take_reply(&d->term->probes, from, reply))
+        driver_reply(d->driver, s, view, state, from, reply);
 }
 
 struct term *leader_get_term(const struct leader *d)

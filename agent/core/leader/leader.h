@@ -35,6 +35,9 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
 /* This agent will stop: the best voter that is there is asked to plan. */
 void leader_resign(struct leader *d, struct step *s, const struct view *view,
                    const struct state *state);
+/* A reply whose token has OWNER_LEADER. */
+void leader_reply(struct leader *d, struct step *s, const struct view *view,
+                  const struct state *state, const char *from, const Skein__Reply *reply);
 /* A result whose token has OWNER_LEADER: what hooks answered. */
 void leader_hv(struct leader *d, struct step *s, const struct hv_result *result);
 /* After every state_apply, refused or not, with state_last(state). Audits while leader. */

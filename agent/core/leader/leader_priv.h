@@ -23,6 +23,7 @@ struct roll_watch {
     uint64_t since_ms; /* the stage's, in the state */
     msec began, heard; /* mono: its time counts from there; its last answer, or 0 */
     msec well_since;   /* mono: all answers since were yes */
+    msec probed_since; /* mono: the round of probes before its script begins */
     Skein__RollAnswer answer;
     char message[ERR_MSG_MAX];
 };
@@ -58,6 +59,7 @@ struct leader {
     msec voters_at;     /* mono: when it is looked again who should vote */
     msec yield_at;      /* mono: not before it is another one asked to plan */
     msec yield_vote_at; /* mono: the same for leader_yield_vote() */
+    msec voters_probed_since; /* mono: the round of probes for a change of the voters, or 0 */
     char sleeping_voter[HV_NAME_MAX]; /* as of the last look at the voters; "": none */
     msec shutdowns_at;                /* mono: when hosts' word of them is looked at again */
     struct leader_roll roll;

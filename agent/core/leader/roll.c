@@ -180,13 +180,18 @@ static const struct plan *find_running_plan(const struct rolling *v, const char 
 }
 
 /* Returns true and says why, if the host's program cannot begin yet. */
-static bool is_occupied(const struct rolling *v, const char *name, char *ret, size_t size)
+static bool is_occupied(const struct rolling *v, const char *name, struct roll_watch *w)
 {
+    char *ret = w->message;
+    const size_t size = sizeof w->message;
+    const struct probe_round answers =
+        probes_continue_round(&v->d->term->probes, v->s, &w->probed_since);
     const struct progress_context c = leader_get_progress_context(v->d, v->s, v->view, v->state);
     _cleanup_(departures_done) struct departures departures =
         departures_open(v->s, v->view, v->state);
     struct progress drain;
     struct err duty;
+    departures.answers = &answers;
     progress_of_drain(&c, name, &drain);
     ret[0] = '\0';
     if (!is_there(v, view_find(v->view, name)))
@@ -225,7 +230,7 @@ static void tend_draining(const struct rolling *v, Skein__RollHost *h, struct ro
         w->heard = now;
     if (v->held.code != ERR_OK)
         advance(v, h, ROLL_STAGE(WAITS), "");
-    else if (!is_occupied(v, h->host, w->message, sizeof w->message))
+    else if (!is_occupied(v, h->host, w))
         advance(v, h, ROLL_STAGE(WORKS), "");
     else if ((now - w->began >= v->terms->timeout && !drain_advances(v, h->host)) ||
              now - MAX(w->heard, w->began) >= v->terms->away)
@@ -453,7 +458,7 @@ static bool tend_done(const struct rolling *v, const Skein__RollHost *h, struct 
                 (host != NULL && reports_judge(host, v->state, v->s) == CONDITION_ASLEEP);
     _cleanup_(freep) char *what =
         xasprintf("%s became unreachable after its update (to continue without it: %s)", h->host,
-                  SHELL("skein host maintenance %s", h->host));
+                  SHELL("skein host maintenance --force %s", h->host));
     if (fine || v->held.code != ERR_OK)
         w->began = v->s->now.mono;
     else if (v->s->now.mono - w->began >= v->terms->away)

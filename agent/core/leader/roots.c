@@ -1,5 +1,8 @@
 #include "agent/core/leader/roots.h"
 
+#include "agent/core/execution/voter_wake.h"
+#include "agent/core/planning/sleeping_voter.h"
+#include "proto/base/shell.h"
 #include "proto/codec.h"
 
 bool leader_get_newer_roots(const struct step *s, const struct state *state,
@@ -25,8 +28,38 @@ static bool has_pending_roots(const struct step *s, const struct state *state)
            state_check_roots(state, &newer, NULL, s->now.wall, &ignored) == 0;
 }
 
-int leader_check_publication(const struct step *s, const struct state *state,
-                             struct trust_roots *roots, const json_t *ancestors, struct err *err)
+/* An approval rule for wake-ups also forbids the one that would restore the quorum. */
+static int check_voter_can_wake(const struct step *s, const struct view *view,
+                                const struct state *state, const struct trust_roots *roots,
+                                struct err *err)
+{
+    const struct trust *own = s->conf->trust;
+    const char *sleeper = sleeping_voter_find(s, view, state);
+    if (sleeper == NULL || voter_wake_check_allowed(s, state, sleeper, &(struct err){0}) < 0)
+        return 0;
+    const struct trust *agreed;
+    struct trust *next;
+    if (state_trust(state, &agreed, err) < 0 ||
+        own->follow(own->arg, roots, agreed, s->now.wall, &next, err) < 0)
+        return -(int)err->code;
+    struct node_conf conf = *s->conf;
+    struct step then = *s;
+    struct err why;
+    conf.trust = next;
+    then.conf = &conf;
+    int rc = voter_wake_check_allowed(&then, state, sleeper, &why);
+    own->drop(next);
+    if (rc == 0)
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "voter %s is in standby, and could not restore the quorum, because %s; run %s, "
+                   "and publish again",
+                   sleeper, why.msg, SHELL("skein host wake --wait %s", sleeper));
+}
+
+int leader_check_publication(const struct step *s, const struct view *view,
+                             const struct state *state, struct trust_roots *roots,
+                             const json_t *ancestors, struct err *err)
 {
     const struct trust *own = s->conf->trust;
     if (own->follow == NULL)
@@ -38,7 +71,7 @@ int leader_check_publication(const struct step *s, const struct state *state,
     if (own->check_successor != NULL && has_pending_roots(s, state) &&
         own->check_successor(own, own, roots, ancestors, err) < 0)
         return -(int)err->code;
-    return 0;
+    return check_voter_can_wake(s, view, state, roots, err);
 }
 
 Skein__Roots *leader_make_roots_entry(const struct state *state, const struct trust_roots *roots)

@@ -12,8 +12,9 @@ bool leader_get_newer_roots(const struct step *s, const struct state *state,
 
 /* Checks that the documents may replace those that the cluster holds, and sets their numbers.
  * `ancestors` is as for succession_check(). */
-int leader_check_publication(const struct step *s, const struct state *state,
-                             struct trust_roots *roots, const json_t *ancestors, struct err *err);
+int leader_check_publication(const struct step *s, const struct view *view,
+                             const struct state *state, struct trust_roots *roots,
+                             const json_t *ancestors, struct err *err);
 
 /* Returns the new content of the log entry that proposes the documents. */
 Skein__Roots *leader_make_roots_entry(const struct state *state, const struct trust_roots *roots);

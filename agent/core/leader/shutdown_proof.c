@@ -41,10 +41,6 @@ static const char *find_doubt(const struct leader *d, const struct step *s,
         return NULL;
     if (has_reported_active_vm(h))
         return is_reachable ? "VMs are running" : "unreachable";
-    /* Maintenance mode is how an operator declares that an empty host is off on purpose. */
-    if (!is_reachable &&
-        admin_host_state(state_admin(state), h->name) == SKEIN__HOST_STATE__HOST_MAINTENANCE)
-        return NULL;
     if (is_reachable && reports_hypervisor_is_down(h, s))
         return "its hypervisor is not responding";
     /* A confirmation outlasts the host's power-off, because a second UPS may repeat the command. */

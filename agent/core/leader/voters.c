@@ -11,10 +11,12 @@
 #include "agent/core/state/hosts.h"
 #include "agent/core/state/stopped_vms.h"
 #include "planner/core/model/tag_values.h"
+#include "planner/core/quorum.h"
 
 #define LOOK_MS 1000
-#define AGAIN_MS 5000 /* after a change was proposed: the group may end with it */
-#define HOLD_MS 50000 /* a permit delays a change for at most 45 s */
+#define ANSWERS_MS 100 /* between two looks for the answers to probes */
+#define AGAIN_MS 5000  /* after a change was proposed: the group may end with it */
+#define HOLD_MS 50000  /* a permit delays a change for at most 45 s */
 #define HOLD_AGAIN_MS 300000
 
 /* It is heard of, knows the present group, and is the voter that it was if it is one. */
@@ -110,15 +112,56 @@ static void propose_group(struct leader *d, struct step *s, const struct voter_g
     d->voters_at = s->now.mono + AGAIN_MS;
 }
 
-static void propose(struct leader *d, struct step *s, const char *add, uint64_t store,
+static bool answers(const struct leader *d, const struct view *view,
+                    const struct probe_round *round, const char *host)
+{
+    if (text_is(host, d->conf->host))
+        return true;
+    return is_there(d->conf, view_find(view, host)) && probes_confirm(round, host);
+}
+
+static bool has_quorum(const struct leader *d, const struct view *view,
+                       const struct probe_round *round, const struct voter_group *group,
+                       const char *newcomer)
+{
+    struct quorum_seats seats = {0};
+    for (size_t i = 0; i < group->n; i++) {
+        const char *host = group->voters[i].host;
+        bool is_up =
+            text_is(host, newcomer) ? probes_confirm(round, host) : answers(d, view, round, host);
+        seats.n[is_up ? SEAT_UP : SEAT_AWAY]++;
+    }
+    return quorum_judge(seats) == QUORUM_KEPT;
+}
+
+/* The new voter and a quorum of both groups must have answered since the change became due. */
+static bool is_confirmed(struct leader *d, struct step *s, const struct view *view,
+                         const struct voter_group *next, const char *add)
+{
+    const struct probe_round round =
+        probes_continue_round(&d->term->probes, s, &d->voters_probed_since);
+    bool is_new_voter_up = add == NULL || probes_confirm(&round, add);
+    bool has_quorum_now = has_quorum(d, view, &round, &d->conf->group, NULL);
+    bool has_quorum_next = has_quorum(d, view, &round, next, add);
+    return is_new_voter_up && has_quorum_now && has_quorum_next;
+}
+
+static void propose(struct leader *d, struct step *s, const struct view *view, const char *add,
                     const char *remove, const char *why)
 {
     struct voter_group next;
     struct err err;
+    uint64_t store = add != NULL ? view_store(view_find(view, add)) : 0;
     if (group_next(&d->conf->group, add, store, remove, why, &next, &err) < 0) {
         effect_trace(s, "duty: cannot change the voter set: %s", err.msg);
         return;
     }
+    if (!is_confirmed(d, s, view, &next, add)) {
+        bool has_just_asked = s->now.mono - d->voters_probed_since < LOOK_MS;
+        d->voters_at = s->now.mono + (has_just_asked ? ANSWERS_MS : LOOK_MS);
+        return;
+    }
+    d->voters_probed_since = 0;
     effect_trace(s, "duty: voters: %s%s%s%s: %s", remove != NULL ? "-" : "", or_empty(remove),
                  add != NULL ? "+" : "", or_empty(add), why);
     propose_group(d, s, &next);
@@ -152,15 +195,11 @@ static bool fill_seats(struct leader *d, struct step *s, const struct view *view
 static bool take_back(struct leader *d, struct step *s, const struct view *view)
 {
     const struct voter_group *g = &d->conf->group;
-    size_t there = 0;
-    for (size_t i = 0; i < g->n; i++)
-        there += strcmp(g->voters[i].host, d->conf->host) == 0 ||
-                 is_there(d->conf, view_find(view, g->voters[i].host));
-    for (size_t i = 0; i < g->n && there >= g->n / 2 + 1; i++) {
+    for (size_t i = 0; i < g->n; i++) {
         const struct view_host *h = view_find(view, g->voters[i].host);
         if (strcmp(g->voters[i].host, d->conf->host) == 0 || !view_lost_store(h, &g->voters[i]))
             continue;
-        propose(d, s, g->voters[i].host, view_store(h), g->voters[i].host, "it has lost its state");
+        propose(d, s, view, g->voters[i].host, g->voters[i].host, "it has lost its state");
         return true;
     }
     return false;
@@ -231,8 +270,7 @@ void leader_voters(struct leader *d, struct step *s, const struct view *view,
     const char *next_leader = is_changing ? NULL : voters_find_next_leader(&conf, hosts, n);
     d->term->voter_change_waits = sleeper != NULL && (is_changing || next_leader != NULL);
     if (sleeper == NULL && is_changing) {
-        propose(d, s, change.add, change.add != NULL ? view_store(view_find(view, change.add)) : 0,
-                change.remove, change.why);
+        propose(d, s, view, change.add, change.remove, change.why);
         if (protects_quorum(hosts, n, &change) && has_live_action(state))
             hold_permits(d, s);
     } else if (sleeper == NULL && !has_live_action(state)) {

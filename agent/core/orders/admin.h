@@ -119,6 +119,9 @@ void admin_confirm_departure(struct admin *a, const struct plan_move *m);
 void admin_take(struct admin *a, const char *host, const Skein__Vote *vote, const char *why,
                 const struct fallbacks *fallbacks, msec at);
 void admin_give_back(struct admin *a, const char *host, const char *why);
+/* A rolling update has given the host up while its script may be running. The note lasts until the
+ * host returns to service. */
+void admin_note_unwatched_script(struct admin *a, const char *host);
 bool admin_is_taken(const struct admin *a, const char *host, const char *why);
 /* Nobody signs a shutdown: no VM leaves for it unless the host itself knows of it (verify.h). */
 int admin_shutdown(struct admin *a, const Skein__HostShutdown *m, msec at, struct err *err);

@@ -25,6 +25,13 @@ void admin_take(struct admin *a, const char *host, const Skein__Vote *vote, cons
     set_order(r, DRAINING, CODEC_COPY(vote), why, at);
 }
 
+void admin_note_unwatched_script(struct admin *a, const char *host)
+{
+    Skein__HostAdmin *r = admin_find_host(a, host);
+    if (r != NULL && r->state != UP)
+        CODEC_SET(r, script_may_run, true);
+}
+
 bool admin_is_taken(const struct admin *a, const char *host, const char *why)
 {
     const Skein__HostAdmin *r = admin_find_host(a, host);

@@ -8,6 +8,7 @@
 #include "agent/core/planning/power_pause.h"
 #include "agent/core/planning/sleeping_reserve.h"
 #include "agent/core/planning/sleeping_voter.h"
+#include "agent/core/planning/voter_seats.h"
 #include "agent/core/state/cluster.h"
 #include "proto/base/shell.h"
 #include "proto/base/sorted.h"
@@ -22,7 +23,7 @@
 struct departures departures_open(const struct step *s, const struct view *view,
                                   const struct state *state)
 {
-    struct departures d = {s, view, state, json_object()};
+    struct departures d = {.step = s, .view = view, .state = state, .leaving = json_object()};
     const Skein__Roll *roll = state_roll(state);
     FOR_EACH_PLAN (p, state)
         for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++)
@@ -128,16 +129,16 @@ static int check_no_own_work(const struct departures *d, const struct view_host 
     return stopped_vms_check_autostart(d->state, state_settings(d->state), h->vms, h->n_vms, err);
 }
 
-/* One or two voters have no quorum to spare, so they may be updated one at a time. */
 static int check_quorum_remains(const struct departures *d, const char *host, struct err *err)
 {
-    const struct node_conf *conf = d->step->conf;
-    size_t n = 0;
-    for (size_t i = 0; i < conf->n_voters; i++)
-        n += remains(d, view_find(d->view, conf->voters[i]), host);
-    if (!step_votes(conf, host) || n > conf->n_voters / 2 || n + 1 == conf->n_voters)
+    const struct seat_change change = {.leaving = &host, .n_leaving = 1, .answers = d->answers};
+    if (!step_votes(d->step->conf, host))
         return 0;
-    return err_set(err, ERR_UNAVAILABLE, "the remaining voters would have no quorum");
+    if (quorum_allows_short_absence(quorum_judge(voter_seats_count(d, &change))))
+        return 0;
+    _cleanup_(freep) char *absent = voter_seats_describe_absent(d, &change);
+    return err_set(err, ERR_UNAVAILABLE, "the remaining voters would have no quorum, because %s",
+                   absent);
 }
 
 static int check_fencer_remains(const struct departures *d, const char *host, struct err *err)

@@ -24,11 +24,15 @@
 
 enum departure_kind { DEPARTURE_STANDBY, DEPARTURE_WAKE_TEST, DEPARTURE_UPDATE };
 
+struct probe_round;
+
 struct departures {
     const struct step *step;
     const struct view *view;
     const struct state *state;
     json_t *leaving; /* owned; the set of hosts that are up, but are about to go away */
+    /* Set this for the last check before a host goes down, so that only fresh answers count. */
+    const struct probe_round *answers;
 };
 
 /* Starts with the hosts that running plans and the rolling update take away. */

@@ -80,8 +80,8 @@ static int check_no_planned_work(const struct departures *d, const char *host, s
 static int check_wake_is_allowed(const struct departures *d, const char *host,
                                  enum departure_kind kind, struct err *err)
 {
-    if (kind != DEPARTURE_WAKE_TEST)
-        return voter_wake_check_allowed(d->step, d->state, host, err);
+    if (kind != DEPARTURE_WAKE_TEST && state_check_unasked_wake(d->state, host, err) < 0)
+        return -(int)err->code;
     return standby_approval_check_rules(d->step, err);
 }
 

@@ -75,6 +75,8 @@
       "fix the cause, or start the VM yourself; see: skein status") \
     X(ROLL_STOPPED, "roll-stopped", BLOCKED, "A failure has stopped the rolling update.", \
       "fix the cause, and run: skein roll resume") \
+    X(QUORUM, "quorum", BLOCKED, "The host is in maintenance, but the quorum needs it, and no other host can take over its vote.", \
+      "keep HOST on until another voter is back in service") \
     X(VOTER, "voter", BLOCKED, "The host is to be removed, but no other host is taking over its vote.", \
       "make sure that a host without a vote is up, and run: skein host remove HOST") \
     X(DONE, "done", SUCCEEDED, "The work is complete.", "") \

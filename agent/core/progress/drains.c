@@ -6,6 +6,7 @@
 #include "agent/core/fleet/second_copy.h"
 #include "agent/core/needs/drains.h"
 #include "agent/core/planning/sleeping_voter.h"
+#include "agent/core/planning/voter_seats.h"
 #include "agent/core/progress/arrivals.h"
 #include "agent/core/state/backoff.h"
 #include "agent/core/state/hosts.h"
@@ -412,26 +413,33 @@ const char *progress_find_awaited_voter(const struct progress_context *c, const 
     return NULL;
 }
 
-/* Returns true if the quorum is lost when this host and the other drained voters go down. A voter
- * in standby counts as present, because it has warnings of its own, as do clusters with one or two
- * voters. */
-static bool quorum_needs_host(const struct progress_context *c, const char *host)
-{
-    const struct node_conf *conf = c->s->conf;
-    if (conf->n_voters <= 2 || !step_votes(conf, host))
-        return false;
-    size_t n_remaining = 0;
-    for (size_t i = 0; i < conf->n_voters; i++) {
-        const char *voter = conf->voters[i];
-        if (text_is(voter, host) || admin_drains(state_admin(c->state), voter))
-            continue;
-        enum host_condition condition = progress_judge_host(c, voter);
-        n_remaining += condition != CONDITION_UNREACHABLE && condition != CONDITION_OFF;
-    }
-    return n_remaining <= conf->n_voters / 2;
-}
-
 /* ---- warnings ---- */
+
+/* A drain takes no voter away, so it succeeds even if skein host maintenance would be refused. One
+ * or two voters hand their vote over only then. */
+static void add_quorum_warnings(const struct progress_context *c, const char *host, json_t *list)
+{
+    if (c->s->conf->n_voters <= 2 || !step_votes(c->s->conf, host))
+        return;
+    _cleanup_(departures_done) struct departures d = departures_open(c->s, c->view, c->state);
+    const struct seat_change change = {
+        .leaving = &host, .n_leaving = 1, .drained_voters_leave = true};
+    if (quorum_judge(voter_seats_count(&d, &change)) != QUORUM_LOST)
+        return;
+    const char *sleeper = sleeping_voter_find(c->s, c->view, c->state);
+    bool stays_asleep = sleeper != NULL && progress_find_awaited_voter(c, host) == NULL;
+    if (stays_asleep && !text_is(sleeper, host)) {
+        progress_add_warning(list, PROGRESS_WARNING_VOTER_ASLEEP, sleeper,
+                             "the voter %s is in standby and is not being woken, so the cluster "
+                             "may lose its quorum without %s",
+                             sleeper, host);
+        return;
+    }
+    progress_add_warning(list, PROGRESS_WARNING_QUORUM, host,
+                         "too many other voters are drained or down, so the cluster may lose its "
+                         "quorum without %s",
+                         host);
+}
 
 void progress_add_drain_warnings(const struct progress_context *c, const char *host, json_t *list)
 {
@@ -441,20 +449,7 @@ void progress_add_drain_warnings(const struct progress_context *c, const char *h
                              "%s %s, so Skein cannot see VMs that have started since its last "
                              "report",
                              host, reports_describe(condition));
-    if (quorum_needs_host(c, host))
-        progress_add_warning(list, PROGRESS_WARNING_QUORUM, host,
-                             "too many other voters are drained or down, so the cluster may lose "
-                             "its quorum without %s",
-                             host);
-
-    if (!step_votes(c->s->conf, host) || progress_find_awaited_voter(c, host) != NULL)
-        return;
-    const char *sleeper = sleeping_voter_find(c->s, c->view, c->state);
-    if (sleeper != NULL && !text_is(sleeper, host))
-        progress_add_warning(list, PROGRESS_WARNING_VOTER_ASLEEP, sleeper,
-                             "the voter %s is in standby and is not being woken, so the cluster "
-                             "may lose its quorum without %s",
-                             sleeper, host);
+    add_quorum_warnings(c, host, list);
 }
 
 void progress_add_preview_warnings(const struct progress_context *c, const char *host, json_t *list)

@@ -1,28 +1,30 @@
 /* membership.c - the progress of maintenance and of a removal, which add the host's vote and its
  * membership to its drain. */
 #include "agent/core/model/fleet.h"
+#include "agent/core/planning/voter_seats.h"
 #include "agent/core/progress/drains.h"
 #include "agent/core/state/hosts.h"
 
-/* Without one of at most two voters, the others have no quorum. */
-static bool has_needed_vote(const struct progress_context *c, const char *host)
+static bool has_quorum_without(const struct progress_context *c, const char *host, bool moves_votes)
 {
-    return c->s->conf->n_voters <= 2 && step_votes(c->s->conf, host);
+    _cleanup_(departures_done) struct departures d = departures_open(c->s, c->view, c->state);
+    const struct seat_change change = {
+        .leaving = &host, .n_leaving = 1, .moves_votes = moves_votes};
+    return quorum_judge(voter_seats_count(&d, &change)) == QUORUM_KEPT;
 }
 
-/* In a handover, the successor votes beside the host for a moment. */
+/* A single host leaves no cluster behind. */
+static bool has_needed_vote(const struct progress_context *c, const char *host)
+{
+    if (!step_votes(c->s->conf, host) || view_count(c->view) == 1)
+        return false;
+    return !has_quorum_without(c, host, false);
+}
+
 static bool has_successor(const struct progress_context *c, const char *host)
 {
-    const struct node_conf *conf = c->s->conf;
-    if (conf->group.number == 0)
-        return false; /* the voters are fixed */
-    FOR_EACH_VIEW_HOST (other, c->view) {
-        bool is_eligible = conf->n_voters <= 2 || !step_votes(conf, other->name);
-        if (is_eligible && !text_is(other->name, host) &&
-            fleet_host_state(other, c->state, c->s) == HOST_UP)
-            return true;
-    }
-    return false;
+    _cleanup_(departures_done) struct departures d = departures_open(c->s, c->view, c->state);
+    return voter_seats_has_successor(&d, host);
 }
 
 static bool is_in_maintenance(const struct progress_context *c, const char *host)
@@ -40,17 +42,19 @@ void progress_of_maintenance(const struct progress_context *c, const char *host,
 {
     if (!is_in_maintenance(c, host))
         progress_set(ret, PROGRESS_NOT_ORDERED, host, "%s is not in maintenance", host);
-    else if (has_needed_vote(c, host) && has_successor(c, host))
+    else if (!has_needed_vote(c, host))
+        progress_of_drain(c, host, ret);
+    else if (has_quorum_without(c, host, true))
         describe_handover(host, ret);
     else
-        progress_of_drain(c, host, ret);
+        progress_set(ret, PROGRESS_QUORUM, host, "the quorum needs %s", host);
 }
 
 void progress_add_maintenance_warnings(const struct progress_context *c, const char *host,
                                        json_t *list)
 {
     progress_add_drain_warnings(c, host, list);
-    if (has_needed_vote(c, host) && !has_successor(c, host))
+    if (has_needed_vote(c, host) && !has_quorum_without(c, host, true))
         progress_add_warning(list, PROGRESS_WARNING_NO_SUCCESSOR, host,
                              "no other host can take over as the voter, so the cluster has no "
                              "leader while %s is off; VMs keep running",

@@ -37,6 +37,15 @@ int state_roll_goes(const struct state *st, msec wall, struct err *err)
     return 0;
 }
 
+bool state_roll_script_may_run(const struct state *st, const char *host)
+{
+    const Skein__RollHost *h = roll_host(st->roll, host);
+    if (h != NULL && h->stage == ROLL_STAGE(WORKS))
+        return !h->repeats; /* that is set only when the script has ended */
+    const Skein__HostAdmin *order = admin_host(st->admin, host);
+    return order != NULL && order->script_may_run;
+}
+
 static bool is_drained(Skein__RollStage stage)
 {
     return stage == ROLL_STAGE(DRAINS) || stage == ROLL_STAGE(WORKS);
@@ -51,6 +60,8 @@ static void set_stage(struct state *st, Skein__RollHost *h, Skein__RollStage to,
     bool unwell = h->stage == ROLL_STAGE(WORKS) && to == ROLL_STAGE(LEFT);
     if (is_drained(h->stage) && !is_drained(to) && !unwell)
         admin_give_back(st->admin, h->host, st->roll->id);
+    if (unwell && !h->repeats && state_cluster_version(st) >= CLUSTER_VERSION_0_8)
+        admin_note_unwatched_script(st->admin, h->host);
     h->stage = to;
     h->since_ms = MAX((uint64_t)st->last.at, h->since_ms + 1); /* answers are known by it */
     h->failed = h->repeats = 0;

@@ -195,6 +195,8 @@ const Skein__Vote *state_order_for(const struct state *st, const struct plan *p,
 /* The newest roll, or NULL; and where there is one, what was signed of it. */
 const Skein__Roll *state_roll(const struct state *st);
 const struct roll_terms *state_roll_terms(const struct state *st);
+/* Returns true if an update's script may have begun on the host, and nobody has seen its end. */
+bool state_roll_script_may_run(const struct state *st, const char *host);
 /* May a host's drain or program begin at wall? ERR_UNAVAILABLE passes with time. */
 int state_roll_goes(const struct state *st, msec wall, struct err *err);
 
@@ -204,6 +206,8 @@ const struct trust_roots *state_roots(const struct state *st);
  * agreed ones. Sets their numbers. `ancestors` is as for trust.check_successor. */
 int state_check_roots(const struct state *st, struct trust_roots *roots, const json_t *ancestors,
                       msec wall, struct err *err);
+/* By what commands are judged when they are applied. */
+int state_trust(const struct state *st, const struct trust **ret, struct err *err);
 Skein__Roots *state_roots_message(const struct trust_roots *roots); /* new */
 
 /* A host's record (hosts.h), or NULL; and all records, sorted by host. */

@@ -138,8 +138,6 @@ void state_drop_roots(struct state *st);
 
 /* Ends the stored commands that the agreed roster and revocation list no longer authorize. */
 void state_end_invalid_signatures(struct state *st);
-/* By what commands are judged when they are applied. */
-int state_trust(const struct state *st, const struct trust **ret, struct err *err);
 
 /* ---- state/actions.c ---- */
 

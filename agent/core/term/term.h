@@ -8,6 +8,7 @@
 #include "agent/core/state/state.h"
 #include "agent/core/term/jobs.h"
 #include "agent/core/term/limits.h"
+#include "agent/core/term/probes.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 
@@ -44,6 +45,7 @@ struct term {
     msec permits_held_until;
     uint64_t permits_held_for_group;
     struct jobs jobs;
+    struct probes probes;
     struct proposal *proposals;
     size_t n_proposals, cap_proposals;
     struct leader_absence absences[GROUP_VOTERS_MAX];

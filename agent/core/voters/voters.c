@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "planner/core/quorum.h"
 #include "proto/base/format.h"
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
@@ -47,17 +48,25 @@ unsigned voters_wanted(const struct voters_conf *conf, const struct voters_host 
 
 /* ---- the set after a change ---- */
 
+static enum quorum_seat get_seat(const struct voters_host *h)
+{
+    return h->there ? SEAT_UP : SEAT_AWAY;
+}
+
 /* Can these agree: before the change, and after it? */
 static bool majorities_hold(const struct choice *c, const struct voters_host *add,
                             const struct voters_host *remove)
 {
-    size_t before = c->voters, there_before = 0;
+    struct quorum_seats seats = {0};
     for (size_t i = 0; i < c->voters; i++)
-        there_before += c->seats[i]->there;
-    size_t after = before + (add != NULL) - (remove != NULL);
-    size_t there_after =
-        there_before + (add != NULL && add->there) - (remove != NULL && remove->there);
-    return there_before >= before / 2 + 1 && after > 0 && there_after >= after / 2 + 1;
+        seats.n[get_seat(c->seats[i])]++;
+    if (quorum_judge(seats) != QUORUM_KEPT)
+        return false;
+    if (add != NULL)
+        seats.n[get_seat(add)]++;
+    if (remove != NULL)
+        seats.n[get_seat(remove)]--;
+    return quorum_judge(seats) == QUORUM_KEPT;
 }
 
 /* Returns how many leading parts of their failure domains two hosts share. */

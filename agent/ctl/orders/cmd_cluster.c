@@ -127,7 +127,7 @@ static CLI_COMMAND(
                 "Leave the storage on. The shutdown continues when all hosts have confirmed that "
                 "their VMs have stopped.\n"
                 "Stop these VMs yourself, and start the agents of unreachable hosts. If a host is "
-                "off, run skein ha confirm for it, or skein host maintenance if it was empty.\n"
+                "off, run skein ha confirm for it, even if it is in maintenance.\n"
                 "You can also repeat the command with --force, or end the shutdown with: skein "
                 "cluster start\n",
                 stderr);

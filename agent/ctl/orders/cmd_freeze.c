@@ -111,6 +111,13 @@ CLI_COMMAND(
     _cleanup_(freep) char *what = xasprintf("freeze %.12s", text_or(answer, "id", "?"));
     rc = say(cli, answer, what);
     fflush(stdout);
+    if (text_at(answer, "wakes_voter") != NULL) {
+        _cleanup_(freep) char *voter = text_escape(text_of(answer, "wakes_voter"));
+        fprintf(stderr,
+                "note: the voter %s is waking from standby, so that the quorum survives a failure; "
+                "before you work on the network or the power, check that skein status shows it\n",
+                voter);
+    }
     consequences_print(cli, a.keeps_ha ? RESTRICTION_FREEZE_KEEP_HA : RESTRICTION_FREEZE);
     if (!a.keeps_ha && is_ha_enabled(cli))
         fputs("warning: the freeze also suspends high availability: no failed host is fenced, and "

@@ -32,12 +32,17 @@ json_t *host_order(const char *type, char *const *hosts, size_t n)
     return json_pack("{s:s, s:o}", "type", type, "hosts", list);
 }
 
+static const char *get_path(bool force)
+{
+    return force ? "/v1/maintenance?force=1" : "/v1/maintenance";
+}
+
 int host_order_sign(const struct cli *cli, const struct sign_args *sign, json_t *command,
-                    json_t **ret, struct err *err)
+                    bool force, json_t **ret, struct err *err)
 {
     if (command == NULL)
         return err_set(err, ERR_INVALID, "a host name is not valid UTF-8 text");
-    return sign_command(cli, sign, command, "/v1/maintenance", ret, err);
+    return sign_command(cli, sign, command, get_path(force), ret, err);
 }
 
 void host_order_dry_run(const json_t *command)
@@ -126,7 +131,8 @@ static bool are_restored(const struct cli *cli, const struct drain_hosts *hosts,
 }
 
 static int restore_and_return(const struct cli *cli, const struct sign_args *sign,
-                              const struct wait_args *wait, json_t *command, struct err *err)
+                              const struct wait_args *wait, json_t *command, bool force,
+                              struct err *err)
 {
     const struct drain_hosts hosts = {(const char **)cli->operands, (size_t)cli->n_operands};
     _cleanup_(sign_closep) struct signer *signer = NULL;
@@ -138,7 +144,7 @@ static int restore_and_return(const struct cli *cli, const struct sign_args *sig
     bool was_drained = returns && !are_only_cordoned(cli, &hosts);
     if (returns && restore_confirm(&approval, &hosts, err) < 0)
         return -(int)err->code;
-    if (sign_post(cli, signer, json_incref(command), "/v1/maintenance", &answer, err) < 0) {
+    if (sign_post(cli, signer, json_incref(command), get_path(force), &answer, err) < 0) {
         /* A script repeats the command after a timeout, and needs the result of the first one. */
         if (!wait->given || !are_restored(cli, &hosts, returns, err))
             return -(int)err->code;
@@ -176,17 +182,28 @@ static bool has_handed_over(const json_t *progress)
 }
 
 /* Users power a host off as soon as skein host maintenance returns. */
-static void wait_for_vote_handover(struct progress_watch *watch)
+static int wait_for_vote_handover(struct progress_watch *watch, bool force, struct err *err)
 {
-    struct err ignored;
     watch->kind = "maintenance";
     watch->is_enough = has_handed_over;
-    progress_watch_wait(watch, (struct wait_loop){.limit = HANDOVER_MS}, &ignored);
-    if (!has_handed_over(watch->progress))
+    int rc = progress_watch_wait(watch, (struct wait_loop){.limit = HANDOVER_MS}, err);
+    progress_watch_warn(watch);
+    if (rc < 0 && watch->progress == NULL && !force)
+        return err_wrap(
+            err,
+            "the maintenance has begun, but it is not known whether the quorum needs the host");
+    if (has_handed_over(watch->progress) && !progress_has_code(watch->progress, "quorum"))
+        return 0;
+    if (force) {
         fputs("warning: no other host has taken over as the voter, so the cluster has no leader "
               "while this host is off; VMs keep running\n",
               stderr);
-    progress_watch_warn(watch);
+        return 0;
+    }
+    return err_set(err, ERR_UNAVAILABLE,
+                   "the maintenance has begun, but the quorum still needs the host; keep it on "
+                   "until skein status no longer lists it as a voter, or until all other voters "
+                   "are back in service");
 }
 
 struct order_args {
@@ -228,11 +245,13 @@ static int give(struct cli *cli, const struct order *order, struct order_args *a
     /* With --no-return, --wait still waits for the host and for the VMs that start again. */
     bool has_sequel = restore && (!a->no_return || a->wait.given);
     if (has_sequel && command != NULL)
-        return restore_and_return(cli, &a->sign, &a->wait, command, err) < 0 ? cli_failed(err) : 0;
-    if (host_order_sign(cli, &a->sign, TAKE_PTR(command), &answer, err) < 0)
+        return restore_and_return(cli, &a->sign, &a->wait, command, a->force, err) < 0
+                   ? cli_failed(err)
+                   : 0;
+    if (host_order_sign(cli, &a->sign, TAKE_PTR(command), a->force, &answer, err) < 0)
         return cli_failed(err);
-    if (maintenance)
-        wait_for_vote_handover(&watch);
+    if (maintenance && wait_for_vote_handover(&watch, a->force, err) < 0)
+        return cli_failed(err);
     if (shut_off != NULL)
         json_object_set(answer, "shut_off", shut_off);
     say_done(cli, order, answer);
@@ -275,10 +294,11 @@ CLI_COMMAND(
     (.name = "host maintenance", .formats = CLI_JSON, .min = 1, .max = HOST_ORDER_MAX),
     "usage: skein host maintenance [--key FILE] [--reason TEXT] [--force] HOST...\n\n"
     "Put drained hosts into maintenance mode. They accept no VMs, and no warning is raised if\n"
-    "they become unreachable. The command is refused while VMs run on a host, so drain the host\n"
-    "first. Requires the operator or admin role.\n\n",
+    "they become unreachable. When the command has succeeded, you can power the hosts off.\n"
+    "It is refused if VMs run on a host, if a host does not respond and is not known to be off,\n"
+    "or if the quorum needs a host. Requires the operator or admin role.\n\n",
     SIGNING_OPTIONS(a.sign),
-    OPTION("--force", a.force, "continue even if VMs are running; they are migrated as in a drain"),
+    OPTION("--force", a.force, "continue in these cases; running VMs are migrated as in a drain"),
     OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
     HELP_ENTRY("-o json", "print the agent's response"),
     EXAMPLES("  skein drain --wait hv3 && skein host maintenance hv3\n"))
@@ -296,6 +316,7 @@ CLI_COMMAND(
     OPTION_MAYBE("--wait[=SECONDS]", a.wait.given, a.wait.seconds,
                  "wait until the hosts and their VMs are back, at most SECONDS"),
     OPTION("--no-return", a.no_return, "leave the drained VMs on their current hosts"),
+    OPTION("--force", a.force, "continue even if the script of a rolling update may be running"),
     OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
     HELP_ENTRY("-o json", "print the agent's response"),
     EXAMPLES("  skein restore hv3\n"

@@ -335,7 +335,10 @@ static int order(const struct removal *r, const char *type, struct err *err)
         json_object_set_new(command, "no_return", json_true());
         sign.reason = REMOVAL_REASON;
     }
-    return host_order_sign(&r->cli, &sign, command, &answer, err);
+    /* The user has already decided about the VMs of a host that is down, and the last step only
+     * deletes the host's record. */
+    bool force = r->force || !r->alive || strcmp(type, "restore") == 0;
+    return host_order_sign(&r->cli, &sign, command, force, &answer, err);
 }
 
 static int try_maintenance(struct wait_loop *loop, struct err *err)

@@ -8,6 +8,7 @@
 #include "planner/core/constraints/side_effects.h"
 #include "planner/core/model/drain_fallback.h"
 #include "planner/core/plan/applied.h"
+#include "planner/core/quorum.h"
 #include "planner/core/round.h"
 #include "planner/worker/evaluate/approval_groups.h"
 #include "planner/worker/plan/planning_priv.h"
@@ -46,17 +47,19 @@ static void block_host(json_t *blocked, const char *host, const char *code, cons
  * allowed to take one voter down. */
 static bool voters_remain(const struct model *m, const json_t *hosts)
 {
-    int all = 0, gone = 0, there = 0;
+    struct quorum_seats seats = {0};
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
         if (h->voter != TRI_YES)
             continue;
-        all++;
+        bool is_down = h->state == HOST_OFFLINE || h->state == HOST_STANDBY;
         if (json_list_contains(hosts, h->name))
-            gone++;
-        else if (h->state != HOST_OFFLINE && h->state != HOST_STANDBY)
-            there++;
+            seats.n[SEAT_LEAVING]++;
+        else if (is_down || h->state == HOST_MAINTENANCE)
+            seats.n[SEAT_AWAY]++;
+        else
+            seats.n[SEAT_UP]++;
     }
-    return gone == 0 || there > all / 2 || (all <= 2 && there == all - 1);
+    return seats.n[SEAT_LEAVING] == 0 || quorum_allows_short_absence(quorum_judge(seats));
 }
 
 static bool is_stopped(const json_t *vm)

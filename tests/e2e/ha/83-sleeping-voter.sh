@@ -143,9 +143,10 @@ recover db hv1
 
 # ---- orders and planned work ----
 
-admin_on hv1 freeze --for 1h >/dev/null
-check "a freeze is reported as a loss of fault tolerance" wait_until 10 finding hv1 NO_FAULT_TOLERANCE "frozen"
+check "a freeze names the voter" prints "the voter hv3 is waking" admin_on hv1 freeze --for 1h
+check "and wakes it" wait_until 60 shows hv1 'all(.voters[]; .up)' status
 admin_on hv1 unfreeze >/dev/null
+wait_until 60 send_to_standby
 check "a drain of a running voter ends" admin_on hv1 drain --wait hv2
 check "only when the sleeper votes again" shows hv1 'all(.voters[]; .up)' status
 check "no voter sleeps during the drain" fails admin_on hv1 host standby hv3 --wait

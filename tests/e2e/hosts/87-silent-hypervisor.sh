@@ -48,7 +48,8 @@ sim agent kill hv1
 check "the empty host becomes unreachable" wait_until 60 prints "2 offline" status
 check "its last report does not end a later drain" prints "VMs may still be running on hv1" exits 1 skein drain --yes --wait=3 hv1 $(as admin)
 check "the preview warns of it" prints "hv1 is unreachable" eval 'skein drain --dry-run hv1 || true'
-check "it can enter maintenance, with a warning" prints "hv1 is unreachable" skein host maintenance --yes hv1 $(as admin)
+check "its maintenance is refused" prints "use --force" exits 1 skein host maintenance --yes hv1 $(as admin)
+check "unless it is forced" prints "hv1 is unreachable" skein host maintenance --force --yes hv1 $(as admin)
 is_recorded_as_silent() { skein host list -o json | jq -e '.hosts[] | select(.name == "hv1") | .phase == "unknown"'; }
 check "its silence is recorded" wait_until 30 is_recorded_as_silent
 check "a drain then succeeds" prints "hv1 is in maintenance" skein drain --yes --wait=10 hv1 $(as admin)

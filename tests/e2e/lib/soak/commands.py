@@ -76,7 +76,7 @@ def cordon(cluster: Cluster) -> None:
 def maintenance(cluster: Cluster) -> None:
     hosts = free_hosts(cluster, "on", "standby", "off")
     name = cluster.pick_host(host for host in hosts if not cluster.machines.vms_on(host)).name
-    if order := give_order(cluster, Kind.ORDER, "maintenance", [name], f"host maintenance --yes {name}",
+    if order := give_order(cluster, Kind.ORDER, "maintenance", [name], f"host maintenance --force --yes {name}",
                            f"restore --yes {name}"):
         order.forbids_migration = lambda vm: bool(vm["moving_to"] == name)
         order.forbids_wake = True

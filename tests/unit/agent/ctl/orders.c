@@ -157,6 +157,7 @@ static void test_maintenance_wants_an_empty_host(void **unused _unused_)
            "hv2 is in maintenance, by olga\n1 VM is shut off:\n  old stays on hv2\n"
            "Before you retire a host, move its shut-off VMs: skein drain --include-shut-off HOST\n",
            "");
+    answer_with("POST", "/v1/maintenance?force=1", 200, "{\"person\":\"olga\"}");
     expect("host maintenance --key @olga.key --force hv1", 0, "hv1 is in maintenance, by olga\n",
            "");
 }
