@@ -477,6 +477,15 @@ void node_set_peer_version(struct node *node, const char *host, const char *vers
     agent_versions_set(node->view, host, version);
 }
 
+int node_admit_peer(struct node *node, const char *host, const char *version, msec mono,
+                    struct err *err)
+{
+    int rc = agent_versions_check_peer(host, version, state_cluster_version(node->state), err);
+    if (rc < 0)
+        agent_versions_note_refusal(node->view, host, err->msg, mono);
+    return rc;
+}
+
 void node_forget_host(struct node *node, const char *host)
 {
     /* A recorded member stays until the leader has recorded its removal. */

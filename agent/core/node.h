@@ -56,6 +56,9 @@ bool node_get_ha_enable_command_from_leader(const struct node *node, const Skein
 void node_hosts_take(struct node *node, const json_t *hosts);
 /* Records the version that a peer has named. Call it after the peer's EVENT_PEER_UP. */
 void node_set_peer_version(struct node *node, const char *host, const char *version);
+/* Refuses an agent that is too old for this cluster, and remembers that its host is running. */
+int node_admit_peer(struct node *node, const char *host, const char *version, msec mono,
+                    struct err *err);
 void node_forget_host(struct node *node, const char *host); /* unless it lives */
 
 /* The cluster as this node sees it: GET /v1/status; a new reference. */

@@ -2,6 +2,7 @@
 #include "agent/core/execution/guest_check.h"
 #include "agent/core/fleet/history.h"
 #include "agent/core/fleet/reports.h"
+#include "agent/core/leader/upgrade.h"
 #include "agent/core/node_priv.h"
 #include "agent/core/orders/tags.h"
 #include "planner/core/model/policy_text.h"
@@ -114,10 +115,10 @@ static void send_protocol_version(struct node *node, struct step *s)
 {
     Skein__HostCapability version = SKEIN__HOST_CAPABILITY__INIT;
     Skein__Frame frame = SKEIN__FRAME__INIT;
-    CODEC_SET(&version, speaks, VIEW_SPEAKS);
+    CODEC_SET(&version, speaks, upgrade_get_own_version(s->conf));
     frame.kind_case = SKEIN__FRAME__KIND_CAPABILITY;
     frame.capability = &version;
-    view_protocol_version(node->view, s->conf->host, VIEW_SPEAKS);
+    view_protocol_version(node->view, s->conf->host, version.speaks);
     FOR_EACH_VIEW_HOST (host, node->view)
         if (view_has_connection(host))
             effect_send(s, host->name, &frame);
@@ -309,7 +310,7 @@ void node_own_observed(struct node *node, struct step *s, const struct hv_result
     memcpy(node->hung_mount, result->hung_mount, sizeof node->hung_mount);
     if (ok)
         take_detail(node, s, result);
-    else if (step_votes(s->conf, s->conf->host))
+    else
         send_protocol_version(node, s);
     if (node->confirms_order)
         node_tell_at_once(node, s);

@@ -1,6 +1,7 @@
 /* api/ha.c - GET /v1/ha, a VM's stored definition, and the checks of the signed commands. */
 #include "agent/core/api/ha.h"
 
+#include "agent/core/fleet/agent_versions.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/ha/protection.h"
@@ -280,7 +281,8 @@ static int check_enable(const struct api_context *c, const struct ha_consent *co
 
 int api_check_ha(const struct api_context *c, const struct ha_command *command, struct err *err)
 {
-    bool is_up = !remembered_host(view_find(c->view, command->host), c->step->conf);
+    bool is_up = !remembered_host(view_find(c->view, command->host), c->step->conf) ||
+                 agent_versions_is_refused(c->view, command->host, c->step->now.mono);
     if (command->verb == HA_ENABLE)
         return check_enable(c, &command->consent, err);
     if (command->verb == HA_ACKNOWLEDGE && is_up)

@@ -211,7 +211,7 @@ static void keep_baseline(Skein__JournalRecord *r, const struct baseline *b)
         r->before[i] = xstrdup(b->lines[i]);
 }
 
-/* The file may have vanished after the plan was made, or an older leader may have made the plan. */
+/* The file may have vanished after the plan was made. */
 static int check_ejection_is_approved(const struct action *a, struct err *err)
 {
     static const char prefix[] = "run " BASELINE_VANISHED_MEDIUM "=";
@@ -289,7 +289,7 @@ static void ask_reserve(struct exec *e, struct action *a, struct step *s)
     move_request_dest_reservation(a, s, &fresh, s->conf->source_addresses);
 }
 
-/* An older leader may have made the plan, or the destination may have been upgraded since. */
+/* The destination may have been upgraded since the plan was made. */
 static bool is_unrecoverable_postcopy(const struct exec *e, const struct action *a)
 {
     const struct view_host *to = view_find(e->view, a->record->to);

@@ -146,7 +146,7 @@ void start_gate_ask(struct start_gate *g, struct step *s, uint64_t token,
 }
 
 /* Like reporter_claim_result(). The leader grants an unprotected VM to two hosts if they ask at the
- * same time, or if it is older than 0.5.0. The record in its reply then shows the other holder. */
+ * same time. The record in its reply then shows the other holder. */
 static int get_claim_result(const struct start_gate *g, const struct request *r, const char *host,
                             struct err *err)
 {

@@ -1,6 +1,7 @@
 /* voter.c - a voter's answer to a fencer. The voter relies on neither the leader nor gossip: it
  * pings the lost host itself for as long as a fencer asks. */
 #include "agent/core/fence/fence_priv.h"
+#include "agent/core/fleet/agent_versions.h"
 #include "agent/core/orders/freeze.h"
 
 #define PING_EVERY_MS 500
@@ -198,6 +199,8 @@ static void answer_loss(struct fence_voter *v, const struct fence_context *c, Sk
     const struct view_host *seen = view_find(c->view, about->host);
     if (seen != NULL) /* a host that has just reconnected may not have answered a ping yet */
         w->since = MAX(w->since, view_get_last_sign_of_life(seen));
+    if (agent_versions_is_refused(c->view, about->host, now.mono)) /* it cannot answer pings */
+        fence_voter_pong(v, c->step, about->host);
     a->reachable = w->reached_at != 0 && now.mono - w->reached_at < REACHED_FOR_MS;
     a->unreachable_ms = (uint32_t)MIN(now.mono - w->since, (msec)UINT32_MAX);
     a->silent_ms = (uint32_t)MIN(now.mono - w->silent_since, (msec)UINT32_MAX);

@@ -102,6 +102,7 @@ void view_free(struct view *view)
     history_free(view->history);
     json_decref(view->day);
     json_decref(view->recalled);
+    json_decref(view->refusals);
     free(view->entries);
     free(view);
 }
@@ -323,7 +324,10 @@ void view_capability(struct view *view, const Skein__HostCapability *capability,
 
 void view_protocol_version(struct view *view, const char *host, unsigned version)
 {
-    view_get_entry(view, host)->known_speaks = version;
+    struct entry *e = view_get_entry(view, host);
+    e->known_speaks = version;
+    if (e->capability != NULL) /* it may date from before an upgrade */
+        CODEC_SET(e->capability, speaks, version);
 }
 
 static bool is_running(const Skein__VmDetail *vm)

@@ -88,6 +88,7 @@ struct view {
     msec last_mono;         /* when something was last heard */
     msec load_world;        /* when the load was last looked at */
     json_t *recalled;       /* owned: hosts of an earlier life; NULL: none, or they are entries */
+    json_t *refusals;       /* owned; see agent_versions_note_refusal() */
     json_t *day;            /* owned; see view_set_day() */
     bool policies_read_day;
 

@@ -2,6 +2,7 @@
  * and opens a loss for each dead host that holds VMs. */
 #include <stdio.h>
 
+#include "agent/core/fleet/agent_versions.h"
 #include "agent/core/ha/failures.h"
 #include "agent/core/ha/single_copy.h"
 #include "agent/core/ha/writers.h"
@@ -129,6 +130,8 @@ static bool is_dead(const struct leader *d, const struct step *s, const struct v
 {
     const struct view_host *h = view_find(view, host);
     if (strcmp(host, d->conf->host) == 0 || (h != NULL && view_reachable(h)))
+        return false;
+    if (agent_versions_is_refused(view, host, s->now.mono))
         return false;
     if (s->now.mono < json_integer_value(json_object_get(d->next_losses, host)))
         return false;

@@ -9,19 +9,27 @@
 /* A connected agent reports its version with its first observation, which takes less time. */
 #define FIRST_VERSIONS_MS 3000
 
+unsigned upgrade_get_own_version(const struct node_conf *conf)
+{
+    const Skein__HostCapability *own = conf->own != NULL ? conf->own->capability : NULL;
+    return own != NULL && own->has_speaks ? own->speaks : CLUSTER_VERSION_NEWEST;
+}
+
 /* Returns 0 if the version is unknown. */
 static unsigned find_supported_version(const struct node_conf *conf, const struct view *view,
                                        const struct state *state, const char *host)
 {
     if (text_is(host, conf->host))
-        return CLUSTER_VERSION_NEWEST;
+        return upgrade_get_own_version(conf);
     const struct view_host *seen = view_find(view, host);
     const Skein__HostStatus *status = state_host_status(state, host);
     /* An earlier leader may have heard from a silent host later than this agent has. */
     bool is_silent = seen == NULL || !view_reachable(seen);
-    if (is_silent && status != NULL && status->has_speaks)
+    /* An agent that does not lead may never have been connected to the host. */
+    unsigned known = view_get_protocol_version(view, host);
+    if ((is_silent || known == 0) && status != NULL && status->has_speaks)
         return status->speaks;
-    return view_get_protocol_version(view, host);
+    return known;
 }
 
 /* Returns a new {HOST: true} with every host that the voters or this agent know. */
@@ -48,8 +56,7 @@ json_t *upgrade_list_remaining_hosts(const struct node_conf *conf, const struct 
     _cleanup_json_ json_t *hosts = collect_hosts(conf, view, state);
     _cleanup_(freep) const char **names = xcalloc(json_object_size(hosts) + 1, sizeof *names);
     size_t n_names = 0;
-    for (void *it = json_object_iter(hosts); it != NULL; it = json_object_iter_next(hosts, it)) {
-        const char *host = json_object_iter_key(it);
+    JSON_EACH_MEMBER (host, unused, hosts) {
         if (!state_host_is_removed(state, host) &&
             find_supported_version(conf, view, state, host) < CLUSTER_VERSION_NEWEST)
             names[n_names++] = host;
@@ -77,17 +84,20 @@ static void propose_newest(struct leader *d, struct step *s)
                      LEADER_ENTRY(CLUSTER_VERSION, cluster_version, CLUSTER_VERSION_NEWEST));
 }
 
-/* A new cluster does not wait for hosts that have never connected. They hold no state, and the
+/* A cluster without a state does not wait for hosts of an unknown version that are down. The
  * handshake refuses them if they turn out to be older. Returns true while other work must wait. */
 static bool start_new_cluster(struct leader *d, struct step *s, const struct view *view)
 {
-    FOR_EACH_VIEW_HOST (h, view) {
-        unsigned version = view_get_protocol_version(view, h->name);
-        if (view_is_own(h) || version >= CLUSTER_VERSION_NEWEST)
+    _cleanup_json_ json_t *hosts = view_collect_host_names(view);
+    json_object_del(hosts, d->conf->host);
+    JSON_EACH_MEMBER (host, unused, hosts) {
+        unsigned version = view_get_protocol_version(view, host);
+        if (version >= CLUSTER_VERSION_NEWEST)
             continue;
         if (version != 0)
             return false; /* this cluster has to be upgraded like any other */
-        if (view_has_connection(h))
+        const struct view_host *seen = view_find(view, host);
+        if (seen != NULL && view_has_connection(seen))
             return s->now.mono - d->term->began < FIRST_VERSIONS_MS;
     }
     propose_newest(d, s); /* the entries of other work follow it in the log */
@@ -97,10 +107,9 @@ static bool start_new_cluster(struct leader *d, struct step *s, const struct vie
 bool upgrade_raise_version(struct leader *d, struct step *s, const struct view *view,
                            const struct state *state)
 {
-    if (state_cluster_version(state) >= CLUSTER_VERSION_NEWEST)
+    if (state_cluster_version(state) >= upgrade_get_own_version(d->conf))
         return false;
-    bool has_no_entries = state_term(state) == 0;
-    if (has_no_entries && !upgrade_had_state_before(d->conf, view))
+    if (state_term(state) == 0) /* no entry has been applied */
         return start_new_cluster(d, s, view);
     if (s->now.mono < d->upgrade_at || !term_knows_fleet(d->term, s, view))
         return false;

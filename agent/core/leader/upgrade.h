@@ -4,6 +4,9 @@
 
 #include "agent/core/leader/leader.h"
 
+/* Returns the version that this agent reports to the others. */
+unsigned upgrade_get_own_version(const struct node_conf *conf);
+
 /* Returns a new array with the sorted names of the members that are not known to support
  * CLUSTER_VERSION_NEWEST. Members that are down or in standby count, and removed ones do not. */
 json_t *upgrade_list_remaining_hosts(const struct node_conf *conf, const struct view *view,

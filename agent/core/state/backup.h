@@ -19,4 +19,11 @@ int backup_create_from_cluster_state(const struct state *st, const json_t *hosts
 int backup_verify_and_unpack(const json_t *file, const char *cluster_uuid,
                              const struct trust *trust, Skein__StateImage **ret, struct err *err);
 
+struct cluster_command;
+
+/* Refuses the last part of a backup whose cluster version is newer than this cluster's. Only the
+ * leader can do so, because older voters would accept the backup and lose parts of it. */
+int backup_check_cluster_version(const struct state *st, const struct cluster_command *c,
+                                 struct err *err);
+
 #endif

@@ -21,6 +21,9 @@
 #define SMALL_BACKUP_BYTES (64u << 20)
 #define SMALL_IMAGE_BYTES (128u << 20)
 #define NEEDS_LARGE_TABLES "a backup of this size requires version 0.5.0 or later on all voters"
+#define PARTS_ARE_GONE                                                                             \
+    "the earlier parts of the backup have expired, or another restore has replaced them; try "     \
+    "again"
 
 static void image_free(Skein__StateImage *image)
 {
@@ -344,6 +347,28 @@ void state_expire_backup_upload(struct state *st)
         drop_upload(st);
 }
 
+int backup_check_cluster_version(const struct state *st, const struct cluster_command *c,
+                                 struct err *err)
+{
+    if (st->version == CLUSTER_VERSION_NEWEST || !cluster_command_is_last_restore_chunk(c))
+        return 0;
+    _cleanup_(buf_done) struct buf text = {0};
+    if (c->offset > 0) {
+        if (st->cluster == NULL || st->cluster->upload.len != UPLOAD_TIME_DIGITS + c->offset)
+            return err_set(err, ERR_CONFLICT, PARTS_ARE_GONE);
+        buf_add(&text, st->cluster->upload.data + UPLOAD_TIME_DIGITS, c->offset);
+    }
+    buf_adds(&text, c->part);
+    _cleanup_json_ json_t *file = NULL;
+    _cleanup_(image_freep) Skein__StateImage *image = NULL;
+    if (canon_parse(text.data, text.len, "the backup", &file, err) < 0 ||
+        backup_verify_and_unpack(file, st->conf->cluster_uuid, NULL, &image, err) < 0)
+        return -(int)err->code;
+    if (image->cluster_version <= st->version)
+        return 0;
+    return state_require_cluster_version(st, CLUSTER_VERSION_NEWEST, "this backup", err);
+}
+
 /* Stores one part of the uploaded backup, and restores the backup after the last part. */
 int state_apply_backup_restore_chunk(struct state *st, const struct cluster_command *c,
                                      msec issued_at, struct err *err)
@@ -354,9 +379,7 @@ int state_apply_backup_restore_chunk(struct state *st, const struct cluster_comm
         return err_set(err, ERR_LIMIT, NEEDS_LARGE_TABLES);
     if (c->offset > 0 &&
         (st->cluster == NULL || st->cluster->upload.len != UPLOAD_TIME_DIGITS + c->offset))
-        return err_set(err, ERR_CONFLICT,
-                       "the earlier parts of the backup have expired, or another restore has "
-                       "replaced them; try again");
+        return err_set(err, ERR_CONFLICT, PARTS_ARE_GONE);
     char digits[UPLOAD_TIME_DIGITS + 1];
     snprintf(digits, sizeof digits, "%0*lld", UPLOAD_TIME_DIGITS, (long long)st->last.at);
     if (c->offset >

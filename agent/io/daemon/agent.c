@@ -127,6 +127,7 @@ static void tick(struct agent *a)
     if (a->stopping)
         return;
     agent_audit_tick(a->audit, agent_now());
+    agent_close_outdated_links(a);
 }
 
 /* Memory is given back; what was learned of the fleet's week is kept. */

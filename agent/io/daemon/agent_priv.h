@@ -101,8 +101,9 @@ struct agent {
     msec dropped_at;  /* mono: when a member's frame was last logged that makes no sense */
     unsigned dropped; /* not logged since */
     bool leaving, stopping;
-    int64_t week_seen;              /* of node_week() */
-    char hosts_kept[HASH_HEX_SIZE]; /* digest of what was written last */
+    enum cluster_version version_of_links; /* see agent_close_outdated_links() */
+    int64_t week_seen;                     /* of node_week() */
+    char hosts_kept[HASH_HEX_SIZE];        /* digest of what was written last */
     bool abandons;    /* a migration's call goes on in libvirt while this process ends */
     struct err fatal; /* why it cannot go on; ERR_OK: it was told to stop */
 };
@@ -117,6 +118,8 @@ void agent_store_failed(void *arg, const struct err *err);
 void agent_open_tasks(struct agent *a); /* in agent_tasks.c */
 void agent_open_performer(struct agent *a);
 int agent_open_mesh(struct agent *a, struct err *err);
+/* Closes the links that the handshake would refuse now that the cluster version has risen. */
+void agent_close_outdated_links(struct agent *a);
 int agent_open_http(struct agent *a, struct err *err);
 int agent_open_council(struct agent *a, struct err *err);
 

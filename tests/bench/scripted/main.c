@@ -19,6 +19,7 @@
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/texts.h"
+#include "proto/base/version.h"
 #include "proto/codec.h"
 #include "tests/bench/scripted/relay.h"
 #include "tests/lib/rng.h"
@@ -194,7 +195,7 @@ static int start_host(struct scripted_host *h, struct err *err)
                                              .host = config->host,
                                              .listen = config->mesh_listen,
                                              .directory = config->tls_directory,
-                                             .version = "scripted",
+                                             .version = skein_version,
                                              .incarnation = h->conf->incarnation,
                                              .seed = gossip_id_of(config->host),
                                              .ping_ms = PING_MS,

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "proto/base/version.h"
 #include "proto/gossip.pb-c.h"
 #include "proto/raft.pb-c.h"
 #include "tests/lib/random_message.h"
@@ -137,7 +138,7 @@ int main(int argc, char **argv)
     struct transport_conf conf = {.host = argv[2],
                                   .listen = argv[3],
                                   .directory = argv[1],
-                                  .version = "insider",
+                                  .version = skein_version,
                                   .incarnation = (uint64_t)clock_ms(CLOCK_REALTIME),
                                   .on_up = joined,
                                   .on_down = parted,

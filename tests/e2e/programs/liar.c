@@ -30,6 +30,7 @@
 #include <time.h>
 
 #include "planner/core/plan/plan_doc.h"
+#include "proto/base/version.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 #include "tls/pki/file.h"
@@ -410,7 +411,7 @@ int main(int argc, char **argv)
         .host = argv[2],
         .listen = argv[3],
         .directory = argv[1],
-        .version = "liar",
+        .version = skein_version,
         .incarnation = (uint64_t)clock_ms(CLOCK_REALTIME),
     };
     if (strcmp(argv[6], "roots") == 0) {

@@ -1,7 +1,9 @@
 /* agent_peers.c - links to the other hosts, and what comes over them. */
 #include <zstd.h>
 
+#include "agent/core/fleet/agent_versions.h"
 #include "agent/core/model/snapshot.h"
+#include "agent/core/state/version.h"
 #include "agent/io/certificates/trust_store.h"
 #include "agent/io/consensus/voter_groups.h"
 #include "agent/io/daemon/agent_priv.h"
@@ -14,7 +16,9 @@
 #include "proto/base/log.h"
 #include "proto/base/util.h"
 #include "proto/base/version.h"
+#include "proto/canon.h"
 #include "proto/codec.h"
+#include "proto/json_read.h"
 
 #define REFUSED_EVERY_MS 1000 /* strangers at the port are logged at most once in this time */
 #define SNAPSHOT_COPY_MAX (16u << 20) /* bytes of a snapshot that another host sends */
@@ -22,6 +26,30 @@
 /* The cores ask their neighbours themselves; this is for links that stand for requests alone. */
 #define PING_MS 5000
 #define SILENCE_MS 15000
+
+static bool may_join(void *arg, const struct transport_peer *peer, struct err *err)
+{
+    const struct agent *a = arg;
+    return node_admit_peer(a->node, peer->host, peer->version, agent_now().mono, err) == 0;
+}
+
+void agent_close_outdated_links(struct agent *a)
+{
+    enum cluster_version version = state_cluster_version(node_state(a->node));
+    if (a->mesh == NULL || a->version_of_links == version)
+        return;
+    a->version_of_links = version;
+    /* Closing a link changes the view, so the hosts are collected first. */
+    _cleanup_json_ json_t *outdated = json_object();
+    FOR_EACH_VIEW_HOST (h, node_view(a->node)) {
+        const char *runs = view_has_connection(h) ? agent_versions_get(h) : NULL;
+        struct err why;
+        if (runs != NULL && node_admit_peer(a->node, h->name, runs, agent_now().mono, &why) < 0)
+            json_object_set_new(outdated, h->name, json_string(why.msg));
+    }
+    JSON_EACH_MEMBER (host, reason, outdated)
+        transport_close(mesh_get_transport(a->mesh), host, json_string_value(reason));
+}
 
 static void peer_up(void *arg, const struct transport_peer *peer)
 {
@@ -172,6 +200,7 @@ int agent_open_mesh(struct agent *a, struct err *err)
         .on_up = peer_up,
         .on_down = peer_down,
         .on_frame = frame,
+        .may_join = may_join,
         .on_refused = peer_refused,
         .on_newer = newer_life,
         .has_priority = is_voter,

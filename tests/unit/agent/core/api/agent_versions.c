@@ -31,9 +31,41 @@ static void a_host_that_is_off_keeps_its_last_version(void **state _unused_)
     world_free(w);
 }
 
+static void the_handshake_refuses_older_agents(void **state _unused_)
+{
+    static const char all_at_once[] = "stop skein-agent on all hosts";
+
+    static const struct {
+        const char *version;
+        enum cluster_version cluster;
+        const char *refusal;
+    } cases[] = {
+        {"0.1.0", CLUSTER_VERSION_0_7, all_at_once},
+        {"0.6.0~dev20270101+b3a5208e", CLUSTER_VERSION_0_7, all_at_once},
+        {"0.6.12", CLUSTER_VERSION_0_8, all_at_once},
+        {"", CLUSTER_VERSION_0_7, "of an unknown version"},
+        {"0.7.0~dev20270104+c4ab298f", CLUSTER_VERSION_0_7, NULL},
+        {"0.7.1", CLUSTER_VERSION_0_8, "upgrade Skein on that host"},
+        {"0.8.0", CLUSTER_VERSION_0_7, NULL},
+        {"0.8.0~dev", CLUSTER_VERSION_0_8, NULL},
+        {"0.10.0", CLUSTER_VERSION_0_8, NULL},
+        {"1.0.0", CLUSTER_VERSION_0_8, NULL},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct err err = {0};
+        int rc = agent_versions_check_peer("hv2", cases[i].version, cases[i].cluster, &err);
+        if (cases[i].refusal == NULL)
+            assert_ok(rc, &err);
+        else
+            assert_err(rc, &err, ERR_INCOMPATIBLE, cases[i].refusal);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_handshake_refuses_older_agents),
         cmocka_unit_test(the_status_counts_each_version),
         cmocka_unit_test(a_host_that_is_off_keeps_its_last_version),
     };

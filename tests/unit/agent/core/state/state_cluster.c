@@ -2,6 +2,7 @@
 #include "tests/unit/agent/core/state/state_fixture.h"
 
 #include "agent/core/api/timeline.h"
+#include "agent/core/orders/cluster_command.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/alarms.h"
 #include "agent/core/state/backup.h"
@@ -474,9 +475,43 @@ static void a_recovery_waits_for_hosts_only_without_older_voters(void **arg _unu
     assert_ok(recover(&f, 3), &f.err);
 }
 
+static int propose_version(struct fixture *f, uint32_t version)
+{
+    Skein__Entry *entry = codec_new_message(&skein__entry__descriptor);
+    CODEC_SET(entry, at_ms, (uint64_t)f->now);
+    entry_set_marks(entry);
+    entry->kind_case = SKEIN__ENTRY__KIND_CLUSTER_VERSION;
+    entry->cluster_version = version;
+    return apply(f, entry);
+}
+
+static int check_backup(struct fixture *f, const json_t *file)
+{
+    _cleanup_(freep) char *text = json_dumps(file, JSON_COMPACT | JSON_ENSURE_ASCII);
+    const struct cluster_command c = {.verb = CLUSTER_RESTORE, .part = text, .size = strlen(text)};
+    return backup_check_cluster_version(f->st, &c, &f->err);
+}
+
+static void the_cluster_version_only_rises(void **arg _unused_)
+{
+    WITH_EMPTY_STATE;
+    _cleanup_json_ json_t *older = back_up(&f);
+    assert_ok(propose_version(&f, CLUSTER_VERSION_0_8), &f.err);
+    assert_ok(propose_version(&f, CLUSTER_VERSION_0_7), &f.err);
+    assert_err(propose_version(&f, CLUSTER_VERSION_NEWEST + 1), &f.err, ERR_UNSUPPORTED, "after");
+    _cleanup_json_ json_t *newer = back_up(&f);
+    assert_ok(restore(&f, older, NULL), &f.err);
+    assert_int_equal(state_cluster_version(f.st), CLUSTER_VERSION_0_8);
+
+    begin_empty(&f);
+    assert_ok(check_backup(&f, older), &f.err);
+    assert_err(check_backup(&f, newer), &f.err, ERR_UNAVAILABLE, "the cluster behaves as 0.7.0");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_cluster_version_only_rises),
         cmocka_unit_test(a_restore_voids_a_fence_grant_but_still_counts_it),
         cmocka_unit_test(a_restored_standby_yields_only_to_a_newer_report),
         cmocka_unit_test(the_history_has_old_and_new_values_but_no_secret),
