@@ -15,6 +15,7 @@
 #include "agent/hostd/prepare.h"
 #include "agent/io/base/sd_notify.h"
 #include "agent/io/certificates/revoker.h"
+#include "agent/io/host/storage/pool_records.h"
 #include "agent/io/hypervisor/start_gate.h"
 #include "proto/base/clock.h"
 #include "proto/base/fd.h"
@@ -29,10 +30,13 @@
 
 static const char help[] =
     "skein-hostd - do the work of the Skein agent that needs root\n\n"
-    "usage: skein-hostd [-c FILE] [--prepare]\n\n"
+    "usage: skein-hostd [-c FILE] [--prepare | --accept-pool POOL]\n\n"
     "  -c FILE        read this configuration file (default /etc/skein/agent.conf)\n"
     "  --prepare      give the agent's files to the user " HOSTD_USER ", then exit;\n"
     "                 run it before each start of the agent\n"
+    "  --accept-pool POOL\n"
+    "                 accept that a storage pool has another file system, or is gone,\n"
+    "                 then exit; run it as root after a deliberate change\n"
     "  -V, --version  print the version and exit\n"
     "  -h, --help     print this help and exit\n\n"
     "skein-hostd serves one agent on " HOSTD_SOCKET ", and exits when that agent exits.\n"
@@ -127,6 +131,15 @@ static void serve(int listener, int session)
     }
 }
 
+static int accept_pool(const char *name, struct err *err)
+{
+    if (config_parse(hostd.config_path, &hostd.config, err) < 0 ||
+        pool_records_accept(hostd.config->host_dir, name, err) < 0)
+        return -(int)err->code;
+    printf("Accepted the present state of storage pool %s.\n", name);
+    return 0;
+}
+
 static int run(bool prepares, struct err *err)
 {
     const struct passwd *user = getpwnam(HOSTD_USER);
@@ -157,16 +170,20 @@ int main(int argc, char **argv)
     static const struct option options[] = {{"help", no_argument, NULL, 'h'},
                                             {"version", no_argument, NULL, 'V'},
                                             {"prepare", no_argument, NULL, 'p'},
+                                            {"accept-pool", required_argument, NULL, 'a'},
                                             {0}};
     struct err err = {0};
     bool prepares = false;
+    const char *pool = NULL;
     revoker_main_if_asked(argc, argv);
     start_gate_main_if_asked(argc, argv);
     int c;
-    while ((c = getopt_long(argc, argv, "c:Vh", options, NULL)) == 'c' || c == 'p') {
+    while ((c = getopt_long(argc, argv, "c:Vh", options, NULL)) == 'c' || c == 'p' || c == 'a') {
         prepares = prepares || c == 'p';
         if (c == 'c')
             hostd.config_path = optarg;
+        if (c == 'a')
+            pool = optarg;
     }
     if (c == 'V') {
         printf("skein-hostd %s\n", skein_version);
@@ -181,7 +198,8 @@ int main(int argc, char **argv)
         return 2;
     }
     log_init("skein-hostd", LOG_LEVEL_INFO);
-    if (run(prepares, &err) == 0)
+    int rc = pool != NULL ? accept_pool(pool, &err) : run(prepares, &err);
+    if (rc == 0)
         return 0;
     fprintf(stderr, "error: %s: %s\n", err_name(err.code), err.msg);
     return 1;

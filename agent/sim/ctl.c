@@ -36,6 +36,7 @@ static const char help[] =
     "  lose-events HOST on|off     Drop the hypervisor's events, so that only polling sees "
     "changes\n"
     "  disk-full HOST on|off       Simulate a full disk\n"
+    "  unmount HOST on|off         Take the file systems of the local pools away\n"
     "  speed X                     Run X simulated seconds per real second\n\n"
     "Examples:\n"
     "  skein-sim ctl --socket /run/user/1000/world fan hv03 0.4\n"
@@ -142,6 +143,7 @@ static const struct command {
     {"fate", SKEIN__SIM_INJECT_KIND__INJECT_FATE, parse_fate},
     {"lose-events", SKEIN__SIM_INJECT_KIND__INJECT_LOSE_EVENTS, parse_switch},
     {"disk-full", SKEIN__SIM_INJECT_KIND__INJECT_DISK_FULL, parse_switch},
+    {"unmount", SKEIN__SIM_INJECT_KIND__INJECT_UNMOUNT, parse_switch},
     {"link", SKEIN__SIM_INJECT_KIND__INJECT_LINK, parse_link},
 };
 

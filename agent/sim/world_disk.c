@@ -95,6 +95,9 @@ static int begin(struct world *w, struct domain *d, size_t disk, const struct hv
                        move->how.pool);
     if (strcmp(g->detail->storage[disk], pool->name) == 0)
         return err_set(err, ERR_EXISTS, "the disk is already in pool %s", pool->name);
+    if (d->host->unmounted && !pool->shared)
+        return err_set_cause(err, ERR_INCOMPATIBLE, "STORAGE",
+                             "pool %s takes no disks: " UNMOUNTED_FAULT, pool->name);
     if (d->host->disk_full || (pool->has_free_mib && (double)pool->free_mib < mib))
         return err_set_cause(err, ERR_CAPACITY, CAUSE_NO_SPACE,
                              "the disk needs %.0f MiB, pool %s does not have that much free space",

@@ -141,6 +141,9 @@ static int inject_host(struct world *w, struct host *h, const Skein__SimInject *
     case SKEIN__SIM_INJECT_KIND__INJECT_DISK_FULL:
         h->disk_full = i->on;
         break;
+    case SKEIN__SIM_INJECT_KIND__INJECT_UNMOUNT:
+        h->unmounted = i->on;
+        break;
     case SKEIN__SIM_INJECT_KIND__INJECT_LOAD:
     case SKEIN__SIM_INJECT_KIND__INJECT_COOLING:
     case SKEIN__SIM_INJECT_KIND__INJECT_FATE:
@@ -158,7 +161,7 @@ int world_inject(struct world *w, const Skein__SimInject *i, struct err *err)
     int rc;
     bool of_guest = i->kind == SKEIN__SIM_INJECT_KIND__INJECT_LOAD ||
                     i->kind == SKEIN__SIM_INJECT_KIND__INJECT_FATE;
-    if (!i->has_kind || (unsigned)i->kind > SKEIN__SIM_INJECT_KIND__INJECT_COOLING ||
+    if (!i->has_kind || (unsigned)i->kind > SKEIN__SIM_INJECT_KIND__INJECT_UNMOUNT ||
         (unsigned)i->fate > SKEIN__SIM_FATE__FATE_PAUSED)
         return err_set(err, ERR_UNSUPPORTED, "the simulator does not know this command");
     if (i->kind == SKEIN__SIM_INJECT_KIND__INJECT_COOLING)
@@ -195,6 +198,8 @@ static char *trouble_text(const struct host *h)
         buf_adds(&b, "link down, ");
     if (h->disk_full)
         buf_adds(&b, "disk full, ");
+    if (h->unmounted)
+        buf_adds(&b, "pools unmounted, ");
     if (h->loses_events)
         buf_adds(&b, "loses events, ");
     if (h->fan < 1 || h->fan > 1)

@@ -6,6 +6,7 @@
 #include "agent/core/base/hv_needs.h"
 #include "agent/core/base/memory.h"
 #include "agent/sim/world_priv.h"
+#include "planner/core/model/pool_fault.h"
 #include "proto/base/order.h"
 #include "proto/codec.h"
 
@@ -116,6 +117,13 @@ static Skein__HostCapability *observe_capability(const struct host *h)
     free(TAKE_PTR(c->host));
     for (size_t i = 0; i < c->n_storage && h->disk_full; i++)
         c->storage[i]->free_mib = 0;
+    for (size_t i = 0; i < c->n_storage && h->unmounted; i++) {
+        if (c->storage[i]->shared)
+            continue;
+        ARRAY_PUSH(c->offers, c->n_offers,
+                   xasprintf(POOL_FAULT_PREFIX "%s/" UNMOUNTED_FAULT, c->storage[i]->name));
+        c->storage[i]->has_free_mib = c->storage[i]->has_total_mib = 0;
+    }
     take_pages(h, c);
     observe_cooling(h, c);
     return c;
@@ -263,6 +271,9 @@ int world_admit(const struct world *w, size_t host, const struct hv_move *move,
                        (unsigned long long)memory_resident_mib(vm), free_mib);
     if (h->disk_full)
         return err_set_cause(err, ERR_CAPACITY, CAUSE_NO_SPACE, "the disk of %s is full", h->name);
+    if (h->unmounted && move->how.storage != MIGRATE_STORAGE_NONE)
+        return err_set_cause(err, ERR_INCOMPATIBLE, "STORAGE",
+                             "the local pool of %s takes no disks: " UNMOUNTED_FAULT, h->name);
     return 0;
 }
 

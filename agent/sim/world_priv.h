@@ -64,6 +64,8 @@ struct domain {
 
 enum power { POWER_ON, POWER_OFF, POWER_BOOTING, POWER_STANDBY };
 
+#define UNMOUNTED_FAULT "its file system is not mounted; mount it"
+
 struct host {
     size_t index;
     const char *name;                  /* the capability's */
@@ -79,7 +81,7 @@ struct host {
     enum power power;
     msec boot_ms, boot_until;
     bool silent; /* switched off without a word */
-    bool hung, loses_events, disk_full, unlinked;
+    bool hung, loses_events, disk_full, unmounted, unlinked;
 
     double demand, used, watts;  /* now */
     double joules;               /* since the world began */

@@ -239,3 +239,16 @@ tests:
         expr: count by (alertname) (ALERTS{alertstate="firing"})
         exp_samples:
           - {labels: '{alertname="SkeinNotScraped"}', value: 1}
+  - interval: 5m
+    input_series:
+      - {series: 'skein_pool_size_bytes{instance="hv1",pool="filling"}', values: '1000x40'}
+      - {series: 'skein_pool_free_bytes{instance="hv1",pool="filling"}', values: '400-5x40'}
+      - {series: 'skein_pool_growth_bytes{instance="hv1",pool="filling"}', values: '900x40'}
+      - {series: 'skein_pool_size_bytes{instance="hv1",pool="steady"}', values: '1000x40'}
+      - {series: 'skein_pool_free_bytes{instance="hv1",pool="steady"}', values: '300x40'}
+      - {series: 'skein_pool_growth_bytes{instance="hv1",pool="steady"}', values: '900x40'}
+    promql_expr_test:
+      - eval_time: 3h
+        expr: count by (pool) (ALERTS{alertname="SkeinPoolFillsUp",alertstate="firing"})
+        exp_samples:
+          - {labels: '{pool="filling"}', value: 1}

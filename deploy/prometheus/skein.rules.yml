@@ -160,6 +160,18 @@ groups:
           summary: "{{ $value | humanize }} migrations failed within an hour"
           description: "Run skein report for the cause and the remedy of each failure."
 
+      # SkeinHealthWarning reports a pool that is nearly full. This rule reports one that fills fast.
+      - alert: SkeinPoolFillsUp
+        expr: >-
+          predict_linear(skein_pool_free_bytes[6h], 86400) < 0
+          and skein_pool_free_bytes < 0.4 * skein_pool_size_bytes
+          and skein_pool_growth_bytes > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Storage pool {{ $labels.pool }} on {{ $labels.instance }} will be full within a day"
+          description: "A full pool pauses the VMs that write to its thin disks. Free some space, or move a VM to another host or pool."
+
       # Agents renew at two thirds of a certificate's life: what comes this far is not renewed.
       # SkeinHealthWarning reports the same certificates 30 days ahead.
       - alert: SkeinCertificateEnds

@@ -1,11 +1,11 @@
 /** One host: how it is, and what runs there. */
-import { vmsOf } from './api.js'
+import { callSeldom, vmsOf } from './api.js'
 import { chartsOf } from './charts.js'
 import { h } from './dom.js'
 import { count, memory, quantity } from './format.js'
 import { downCard, haOfHost, isLost, lossCards, protectionOf } from './ha.js'
 import { isDown, keeps, measures, speaks, stateOf, withRefusals } from './measures.js'
-import { badge, card, figures, heatBadge, longTable, orderButton, pageButton, vmLink } from './parts.js'
+import { badge, card, figures, heatBadge, longTable, orderButton, pageButton, table, vmLink } from './parts.js'
 import { powerCard } from './power.js'
 import { hostTags, tagCard, tagText } from './tags.js'
 import { timelineCard } from './timeline.js'
@@ -15,6 +15,18 @@ function vmTable(vms, ha) {
   return longTable(['VM', 'State', 'HA', 'Cores in use', 'Memory', 'Owner', 'Tags', 'Migration blocker'], vms.map((vm) => [
     vmLink(vm.name, vm.uuid), badge(vm.availability ?? vm.state), protectionOf(ha?.vms.find((one) => one.uuid === vm.uuid) ?? vm),
     quantity(vm.cpu_used_cores, `of ${vm.vcpus ?? '?'}`), memory(vm.memory_mib), vm.owner, tagText(vm.tags), keeps(vm)]), 'VM')
+}
+
+/** @typedef {{name: string, shared?: boolean, total_mib?: number, free_mib?: number, fault?: string}} Pool */
+
+/** Mounts and devices outside the pools have neither a size nor a fault. @param {string} name */
+async function poolCard(name) {
+  /** @type {{hosts: {name: string, storage?: Pool[]}[]}} */
+  const { hosts } = await callSeldom('/v1/hosts?fields=name,storage').catch(() => ({ hosts: [] }))
+  const pools = hosts.find((host) => host.name === name)?.storage?.filter((pool) => pool.total_mib || pool.fault) ?? []
+  return pools.length > 0 && card('Storage pools', table(['Pool', 'Kind', 'Size', 'Free'], pools.map((pool) => [
+    pool.name, pool.shared ? 'shared' : 'local', memory(pool.total_mib),
+    pool.fault ? h('span', { class: 'warning' }, `The pool takes no disks: ${pool.fault}`) : memory(pool.free_mib)])))
 }
 
 /** Only the commands that make sense in the host's state. @param {import('./types.js').Host} host @param {import('./types.js').View} view */
@@ -36,8 +48,8 @@ export async function hostPage(view) {
   const { fleet, argument } = view
   const reported = fleet.hosts.find((one) => one.name === argument)
   if (!reported) return [h('h1', {}, argument), h('p', {}, 'The cluster has no host with this name.')]
-  const [listed, ha, tags, charts, timeline] = await Promise.all([vmsOf(argument).catch((error) => (fleet.lacks ? [] : Promise.reject(error))),
-    haOfHost(argument), hostTags(argument), chartsOf(view, { kind: 'host', name: argument }), timelineCard('History', `host=${encodeURIComponent(argument)}`)])
+  const [listed, ha, tags, charts, pools, timeline] = await Promise.all([vmsOf(argument).catch((error) => (fleet.lacks ? [] : Promise.reject(error))),
+    haOfHost(argument), hostTags(argument), chartsOf(view, { kind: 'host', name: argument }), poolCard(argument), timelineCard('History', `host=${encodeURIComponent(argument)}`)])
   const host = ha?.hosts.some(isLost) ? { ...reported, alive: false } : reported // the leader can know of the loss before this agent
   const vms = withRefusals(listed, fleet).sort((a, b) => (b.cpu_used_cores ?? 0) - (a.cpu_used_cores ?? 0))
   const about = [host.failure_domain, host.cpu?.model, host.cpu?.cores && count(host.cpu.cores, 'core'), host.memory?.total_mib && memory(host.memory.total_mib),
@@ -53,6 +65,7 @@ export async function hostPage(view) {
       ['Inlet air', quantity(host.temperature?.inlet_celsius, '°C')]]),
     powerCard(view, host.name),
     charts,
+    h('div', {}, pools),
     card(fleet.lacks ? 'VMs' : count(vms.length, 'VM'), h('p', { class: 'small' }, fleet.lacks), vms.length > 0 && vmTable(vms, ha)),
     tagCard(view, 'host', host.name, tags),
     timeline,

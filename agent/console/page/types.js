@@ -38,6 +38,7 @@
  * @property {string} [last_move]
  * @property {number} [local_disk_mib]
  * @property {boolean} [drain_copies_disks]
+ * @property {{target?: string, path?: string, pool?: string, capacity_mib: number, allocated_mib: number, pool_free_mib?: number}[]} [disk_images]
  *
  * @typedef {object} Action
  * @property {string} id

@@ -7,7 +7,7 @@ import { memory, quantity, time } from './format.js'
 import { haOfHost, protectionCard } from './ha.js'
 import { holdCard, readHolds } from './holds.js'
 import { actionsOf, isHeld, keeps, withRefusals } from './measures.js'
-import { badge, card, figures, hostLink, planLink } from './parts.js'
+import { badge, card, figures, hostLink, planLink, table } from './parts.js'
 import { tagCard, tagsOf } from './tags.js'
 import { readTimeline, timelineOf, whyOf } from './timeline.js'
 
@@ -24,6 +24,12 @@ function whyHere(vm, last, plans) {
     plans.map((plan) => h('p', {}, badge(plan.state), ' ', planLink(plan.id, plan.body.reason || plan.id))),
     isHeld(vm) && h('p', {}, `Policies leave this VM in place until ${time(vm.hold_until)}, because of a hold or a recent manual migration. You can still migrate it.`),
     keeps(vm) && h('p', { class: 'warning' }, `⚑ This VM cannot move: ${keeps(vm)}.`))
+}
+
+/** @param {NonNullable<Vm['disk_images']>} disks */
+function diskCard(disks) {
+  return card('Disks', table(['Disk', 'Size', 'Used', 'Pool', 'Free in the pool'], disks.map((disk) => [
+    disk.target, memory(disk.capacity_mib), memory(disk.allocated_mib), disk.pool, memory(disk.pool_free_mib)])))
 }
 
 /** The last VM that was shown, for the moment in which neither host lists it. @type {Vm | undefined} */
@@ -55,6 +61,7 @@ export async function vmPage(view) {
     h('div', {}, record && protectionCard(record, view)),
     obstacle ? card('Destinations', h('p', {}, obstacle)) : destinationsCard(view, vm),
     charts,
+    h('div', {}, vm.disk_images && diskCard(vm.disk_images)),
     holdCard(vm, holds, view),
     tagCard(view, 'vm', vm.uuid, tags),
     timelineOf('History', timeline),

@@ -8,7 +8,9 @@
 #include "agent/core/model/snapshot.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/automation.h"
+#include "agent/core/storage/pool_usage.h"
 #include "planner/core/model/metrics.h"
+#include "planner/core/model/pool_fault.h"
 #include "proto/finding.h"
 #include "proto/json_read.h"
 
@@ -127,6 +129,92 @@ static void own_host(struct buf *b, const struct view_host *host)
     measurements(b, s);
     own_cooling(b, host);
     gauge_if(b, s->has_vms, "skein_host_vms", "Number of VMs that run on this host.", s->vms);
+}
+
+static void pool_sizes(struct buf *b, const char *name, const Skein__HostCapability *c,
+                       bool is_free)
+{
+    for (size_t i = 0; i < c->n_storage; i++) {
+        const Skein__Pool *pool = c->storage[i];
+        if (pool->name != NULL && pool->has_free_mib && pool->has_total_mib)
+            sample_with_label(b, name, "pool", pool->name,
+                              (double)(is_free ? pool->free_mib : pool->total_mib) * MIB);
+    }
+}
+
+static void pool_faults(struct buf *b, const char *name, const Skein__HostCapability *c)
+{
+    struct pool_fault fault;
+    /* A pool with a fault reports no size. */
+    for (size_t i = 0; i < c->n_storage; i++)
+        if (c->storage[i]->name != NULL && c->storage[i]->has_total_mib)
+            sample_with_label(b, name, "pool", c->storage[i]->name, 1);
+    for (size_t i = 0; i < c->n_offers; i++)
+        if (pool_fault_parse(c->offers[i], &fault))
+            sample_with_label(b, name, "pool", fault.pool, 0);
+}
+
+static void own_pools(struct buf *b, const struct view_host *host)
+{
+    static const char *const keys[] = {"pool"};
+    const Skein__HostCapability *c = host->capability;
+    metrics_family(b, "skein_pool_size_bytes", "gauge", "Size of a storage pool of this host.");
+    pool_sizes(b, "skein_pool_size_bytes", c, false);
+    metrics_family(b, "skein_pool_free_bytes", "gauge",
+                   "Free space in a storage pool of this host.");
+    pool_sizes(b, "skein_pool_free_bytes", c, true);
+    metrics_family(
+        b, "skein_pool_usable", "gauge",
+        "0 if a storage pool has stopped, or its file system is missing or has changed.");
+    pool_faults(b, "skein_pool_usable", c);
+    metrics_family(b, "skein_pool_growth_bytes", "gauge",
+                   "Space that the thin disks of this host's VMs can still take in a pool.");
+    for (size_t i = 0; i < c->n_storage; i++) {
+        struct pool_usage usage = {0};
+        if (c->storage[i]->name == NULL || !c->storage[i]->has_total_mib)
+            continue;
+        pool_usage_add_vms(&usage, c, c->storage[i], host->vms, host->n_vms);
+        if (!usage.has_unknown)
+            sample_with_label(b, "skein_pool_growth_bytes", keys[0], c->storage[i]->name,
+                              (double)usage.growth_mib * MIB);
+    }
+}
+
+static void disk_sizes(struct buf *b, const char *name, const char *const keys[2],
+                       const Skein__VmDetail *vm, bool is_allocated)
+{
+    for (size_t i = 0; i < vm->n_disks; i++) {
+        _cleanup_(buf_done) struct buf labels = {0};
+        struct pool_usage size = {0};
+        if (!pool_usage_counts(vm->disks[i]) || vm->disks[i]->target == NULL)
+            continue;
+        pool_usage_add_disk(&size, vm->disks[i]);
+        add_label(&labels, keys[0], or_empty(vm->name));
+        add_label(&labels, keys[1], vm->disks[i]->target);
+        metrics_sample(b, name, labels.data,
+                       (double)(is_allocated ? size.allocated_mib : size.capacity_mib) * MIB);
+    }
+}
+
+static void own_disks(struct buf *b, const struct view_host *host)
+{
+    static const char *const keys[] = {"vm", "disk"};
+    metrics_family(b, "skein_vm_disk_capacity_bytes", "gauge",
+                   "Size of a writable disk of a VM on this host, as the guest sees it.");
+    for (size_t i = 0; i < host->n_vms; i++)
+        disk_sizes(b, "skein_vm_disk_capacity_bytes", keys, host->vms[i], false);
+    metrics_family(b, "skein_vm_disk_allocated_bytes", "gauge",
+                   "Space that a writable disk of a VM on this host takes.");
+    for (size_t i = 0; i < host->n_vms; i++)
+        disk_sizes(b, "skein_vm_disk_allocated_bytes", keys, host->vms[i], true);
+}
+
+static void own_storage(struct buf *b, const struct view_host *host)
+{
+    if (host == NULL || host->capability == NULL)
+        return;
+    own_pools(b, host);
+    own_disks(b, host);
 }
 
 static void host_state(const struct api_context *c, struct buf *b)
@@ -372,6 +460,7 @@ void metrics_render(const struct api_context *c, const struct tally *tally, stru
 {
     fleet_update_thermal(c->view, c->state, c->step);
     own_host(ret, view_find(c->view, c->step->conf->host));
+    own_storage(ret, view_find(c->view, c->step->conf->host));
     host_state(c, ret);
     mesh(c, ret);
     members(c, ret);

@@ -2,6 +2,7 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/ha.h"
+#include "agent/core/api/pools.h"
 #include "agent/core/api/progress.h"
 #include "agent/core/base/memory.h"
 #include "agent/core/findings/plan_drift.h"
@@ -217,6 +218,7 @@ int api_show_vms(const struct api_context *c, const struct api_request *r, json_
     _cleanup_json_ json_t *vms = fleet_vms_to_json(fleet);
     api_mark_vms(c, vms);
     mark_copied_disks(c, vms);
+    api_add_vm_disks(c, vms);
     if (api_keep_having(r->query, &vms, err) < 0 || api_keep_fields(r->query, &vms, err) < 0)
         return -(int)err->code;
     *ret = json_pack("{s:O, s:o, s:o, s:b}", "vms", vms, "arrivals",

@@ -11,6 +11,7 @@
 #include "agent/core/api/network_health.h"
 #include "agent/core/api/next_steps.h"
 #include "agent/core/api/policy_conflicts.h"
+#include "agent/core/api/pools.h"
 #include "agent/core/api/reception_health.h"
 #include "agent/core/api/status_definitions.h"
 #include "agent/core/api/stopped_vms.h"
@@ -548,6 +549,7 @@ void api_check_all_vms(const struct api_context *c, json_t *status, json_t *heal
     api_add_definition_findings(c, health);
     api_check_networks(c, health);
     api_check_reception(c, health);
+    api_check_pools(c, health);
     put_managed(c, status);
 }
 

@@ -4,6 +4,7 @@
 #include "planner/core/model/fields_value.h"
 #include "planner/core/model/model_fields.h"
 #include "planner/core/model/network.h"
+#include "planner/core/model/pool_fault.h"
 #include "planner/core/model/rekey.h"
 #include "proto/base/names.h"
 #include "proto/base/texts.h"
@@ -111,6 +112,14 @@ static void set_storage(struct fleet_model *fleet, struct model_host *h,
         pool->total_mib = METRIC_GET(p, total_mib);
         pool->mount = reported_text(p->mount);
         pool->mount_by_address = reported_text(p->mount_by_address);
+    }
+    for (size_t i = 0; i < c->n_offers; i++) {
+        struct pool_fault fault;
+        if (!pool_fault_parse(c->offers[i], &fault))
+            continue;
+        struct model_storage *pool = FIND_BY_TEXT(pools, h->n_storage, name, fault.pool);
+        if (pool != NULL)
+            pool->fault = reported_text(fault.text);
     }
     if (h->n_storage > 0 || is_observed(c))
         h->storage = pools;

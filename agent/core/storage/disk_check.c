@@ -4,6 +4,7 @@
 
 #include "agent/core/storage/disk_check_priv.h"
 #include "agent/core/storage/verbatim.h"
+#include "planner/core/model/pool_fault.h"
 #include "planner/core/model/storage_rule.h"
 #include "proto/base/format.h"
 #include "proto/base/texts.h"
@@ -40,6 +41,27 @@ static struct disk_target reported_target(const struct disk_move *move, const ch
     return target;
 }
 
+static int refuse_pool(const struct disk_move *move, const Skein__DiskImage *disk, const char *pool,
+                       const char *fault, struct err *err)
+{
+    return disk_refuse(err, FIT_STORAGE, move, disk, "pool %s on %s takes no disks: %s", pool,
+                       move->to, fault);
+}
+
+static int check_pool(const struct disk_move *move, const Skein__DiskImage *copy,
+                      const Skein__HostCapability *to, struct err *err)
+{
+    for (size_t i = 0; i < to->n_offers; i++) {
+        struct pool_fault fault;
+        if (!pool_fault_parse(to->offers[i], &fault))
+            continue;
+        const char *directory = disk_find_pool_directory(to, fault.pool);
+        if (directory != NULL && disk_is_in_directory(copy->path, directory))
+            return refuse_pool(move, copy, fault.pool, fault.text, err);
+    }
+    return 0;
+}
+
 static int check_reported_files(const struct disk_move *move, const Skein__DiskImage *disk,
                                 const Skein__HostCapability *to, Skein__VmDetail *const *vms,
                                 size_t n_vms, struct err *err)
@@ -66,6 +88,8 @@ static int check_reported(const struct disk_move *move, const Skein__DiskImage *
     _cleanup_(freep) char *user = NULL;
     struct disk_target target = reported_target(move, path, to, vms, n_vms, &user);
     enum disk_preparation preparation;
+    if (check_pool(move, disk, to, err) < 0)
+        return -(int)err->code;
     if (migration_is_verbatim_copy(move->how)) {
         if (verbatim_check_path(move, original, path, err) < 0)
             return -(int)err->code;
@@ -94,6 +118,9 @@ static int check_pool_move(const struct disk_move *move, const Skein__HostCapabi
     if (disk == NULL)
         return err_set(err, ERR_NOT_FOUND, "VM %s has no disk %s; try: virsh domblklist",
                        or_empty(move->vm->name), move->how->disks);
+    const char *fault = pool_fault_find(host->offers, host->n_offers, move->how->pool);
+    if (fault != NULL)
+        return refuse_pool(move, disk, move->how->pool, fault, err);
     for (size_t i = 0; i < host->n_storage; i++) {
         const Skein__Pool *pool = host->storage[i];
         if (!disk_text_equals(pool->name, move->how->pool))

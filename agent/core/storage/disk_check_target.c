@@ -63,7 +63,7 @@ static int check_file(const struct disk_move *move, const Skein__DiskImage *disk
         return disk_refuse(
             err, FIT_DISK_NO_POOL, move, disk,
             "%s has kept %s, and can save that file under another name only in a storage "
-            "pool; create a pool in that directory (virsh pool-create-as)",
+            "pool; define and start a pool in that directory (virsh pool-define-as)",
             move->to, disk->path);
     if (may_destroy && full && fits(move, disk, file))
         return 0;
@@ -130,11 +130,12 @@ int disk_check_target(const struct disk_move *move, const Skein__DiskImage *disk
     *ret = DISK_CREATE;
     return target->in_pool
                ? 0
-               : disk_refuse(
-                     err, FIT_DISK_NO_POOL, move, disk,
-                     "%s has no active storage pool in the directory of %s; create a pool there "
-                     "(virsh pool-create-as), or create a blank %s image of %" PRIu64 " bytes",
-                     move->to, disk->path, or_empty(disk->format), disk->capacity_bytes);
+               : disk_refuse(err, FIT_DISK_NO_POOL, move, disk,
+                             "%s has no active storage pool in the directory of %s; define and "
+                             "start a pool "
+                             "there (virsh pool-define-as), or create a blank %s image of %" PRIu64
+                             " bytes",
+                             move->to, disk->path, or_empty(disk->format), disk->capacity_bytes);
 }
 
 static const char *offered_digest(const Skein__HostCapability *host, const char *path)

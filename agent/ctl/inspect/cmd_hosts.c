@@ -194,7 +194,7 @@ struct show_args {
 CLI_COMMAND(cmd_host_show, struct show_args, a,
             (.name = "host show", .formats = CLI_JSON, .min = 1, .max = 1),
             "usage: skein host show [--since TIME] [-o json] HOST\n\n"
-            "Show a host's state, load, temperatures, versions, tags and VMs.\n\n",
+            "Show a host's state, load, temperatures, versions, tags, storage pools and VMs.\n\n",
             SINCE_OPTION(a),
             EXAMPLES("  skein host show hv1\n"
                      "  skein host show hv1 --since 22:00\n"))
@@ -215,6 +215,7 @@ CLI_COMMAND(cmd_host_show, struct show_args, a,
     keep_vms_of(vms, text_of(host, "name"));
     fleet_print_item(stdout, &fleet_hosts, host);
     measurements_print(host);
+    fleet_print_pools(stdout, host);
     if (json_array_size(vms) > 0)
         putchar('\n');
     fleet_print(stdout, &fleet_vms, vms, FLEET_BY_NAME, SIZE_MAX, false);
@@ -252,7 +253,7 @@ static int print_uri(const struct cli *cli, const char *template, struct err *er
 CLI_COMMAND(cmd_vm_show, struct show_args, a,
             (.name = "vm show", .formats = CLI_JSON | CLI_URI, .min = 1, .max = 1),
             "usage: skein vm show [--since TIME] [-o json|uri] VM\n\n"
-            "Show a VM's host, state, load, tags and holds. VM is a name or a UUID.\n"
+            "Show a VM's host, state, load, tags, disks and holds. VM is a name or a UUID.\n"
             "With -o uri, print the libvirt URI of the VM's host, or fail if that host is off.\n\n",
             SINCE_OPTION(a), LIBVIRT_URI_OPTION(a.uri),
             EXAMPLES("  skein vm show web1\n"
@@ -281,6 +282,7 @@ CLI_COMMAND(cmd_vm_show, struct show_args, a,
     }
     fleet_print_item(stdout, &fleet_vms, vm);
     measurements_print(vm);
+    fleet_print_disks(stdout, vm);
     if (json_array_size(holds) > 0)
         putchar('\n');
     vm_holds_print(holds);

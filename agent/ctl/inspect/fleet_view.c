@@ -6,6 +6,7 @@
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/texts.h"
+#include "proto/canon.h"
 #include "proto/local_hold.h"
 
 /* "role=web,tier=front" */
@@ -109,7 +110,52 @@ static const struct table_column vm_columns[] = {
     {"UUID", .path = "uuid", .wide = true},
     {"BLOCKERS", .path = "blockers", .unit = CELL_LIST, .absent = "", .wide = true},
     {"TAGS", .cell = tags_cell, .wide = true},
+    {"DISK SIZE", .path = "disk_capacity_mib", .unit = CELL_MIB, .wide = true},
+    {"DISK USED", .path = "disk_allocated_mib", .unit = CELL_MIB, .wide = true},
+    {"POOL FREE", .path = "pool_free_mib", .unit = CELL_MIB, .wide = true},
 };
+
+/* ---- pools and disks ---- */
+
+static char *pool_kind_cell(const json_t *pool)
+{
+    return xstrdup(json_path_is_true(pool, "shared") ? "shared" : "local");
+}
+
+void fleet_print_pools(FILE *to, const json_t *host)
+{
+    static const struct table_column columns[] = {
+        {"POOL", .path = "name"},
+        {"KIND", .cell = pool_kind_cell},
+        {"SIZE", .path = "total_mib", .unit = CELL_MIB},
+        {"FREE", .path = "free_mib", .unit = CELL_MIB},
+        {"FAULT", .path = "fault", .optional = true, .wrap = true},
+    };
+    _cleanup_json_ json_t *pools = json_array();
+    /* Mounts and devices outside the pools have neither a size nor a fault. */
+    JSON_EACH (pool, json_at(host, "storage"))
+        if (json_at(pool, "total_mib") != NULL || text_at(pool, "fault") != NULL)
+            json_array_append(pools, pool);
+    if (json_array_size(pools) > 0)
+        fputc('\n', to);
+    table_print_all(to, columns, ARRAY_SIZE(columns), pools, false);
+}
+
+void fleet_print_disks(FILE *to, const json_t *vm)
+{
+    static const struct table_column columns[] = {
+        {"DISK", .path = "target"},
+        {"SIZE", .path = "capacity_mib", .unit = CELL_MIB},
+        {"USED", .path = "allocated_mib", .unit = CELL_MIB},
+        {"POOL", .path = "pool"},
+        {"POOL FREE", .path = "pool_free_mib", .unit = CELL_MIB},
+        {"PATH", .path = "path"},
+    };
+    const json_t *disks = json_at(vm, "disk_images");
+    if (json_array_size(disks) > 0)
+        fputc('\n', to);
+    table_print_all(to, columns, ARRAY_SIZE(columns), disks, false);
+}
 
 /* ---- both ---- */
 

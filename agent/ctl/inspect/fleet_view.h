@@ -26,5 +26,8 @@ void fleet_print_table(FILE *to, const struct fleet_view *view, const json_t *li
 void fleet_print_csv(FILE *to, const struct fleet_view *view, const json_t *list);
 void fleet_print_names(FILE *to, const json_t *list);
 void fleet_print_item(FILE *to, const struct fleet_view *view, const json_t *item);
+/* If there are any, these print an empty line and a table of a host's pools or a VM's disks. */
+void fleet_print_pools(FILE *to, const json_t *host);
+void fleet_print_disks(FILE *to, const json_t *vm);
 
 #endif

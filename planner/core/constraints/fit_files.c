@@ -125,6 +125,15 @@ static enum fit_code refuse_as_agent(const char *text, struct fit_refusal *ret)
     return fit_relax(ret, code, NULL, QUANTITY_UNKNOWN, NULL, "%s", remedy + 2);
 }
 
+enum fit_code fit_files_refuse_pool(const struct model_storage *pool, const struct model_host *h,
+                                    struct fit_refusal *ret)
+{
+    _cleanup_(freep) char *text =
+        xasprintf("%s: pool %s on %s takes no disks: %s", fit_code_name(FIT_STORAGE), pool->name,
+                  h->name, pool->fault);
+    return refuse_as_agent(text, ret);
+}
+
 /* Checks that the host can receive the disk, in a storage pool or in a pre-created image. */
 static enum fit_code check_disk(const struct model_vm *vm, const struct model_file *file,
                                 const struct model_host *h, struct fit_refusal *ret)
@@ -155,6 +164,11 @@ enum fit_code fit_check_file_copies(const struct model_vm *vm, const struct mode
     enum fit_code code = FIT_OK;
     if (vm->n_files == 0 || from->site != h->site || !fit_vm_needs_file_copy(vm, from, h))
         return FIT_OK;
+    for (int i = 0; i < vm->n_files; i++) {
+        const struct model_storage *pool = fit_files_find_pool(&vm->files[i], h);
+        if (pool != NULL && pool->fault != NULL && fit_copy_would_send_file(vm, &vm->files[i], h))
+            return fit_files_refuse_pool(pool, h, ret);
+    }
     for (int i = 0; i < vm->copy_refusals.n; i++) {
         const char *text = vm->copy_refusals.items[i];
         size_t n = strcspn(text, " ");

@@ -31,4 +31,8 @@ bool fit_disk_copy_provides_required_file(const struct model_vm *vm, const struc
 /* Drops the VM's file checks that the user has waived with --accept-loss. */
 void fit_files_drop_user_waived_checks(struct model_vm *vm, inventory_set accepted);
 
+/* Refuses a copy into a pool that has a fault. */
+enum fit_code fit_files_refuse_pool(const struct model_storage *pool, const struct model_host *h,
+                                    struct fit_refusal *ret);
+
 #endif

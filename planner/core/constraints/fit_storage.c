@@ -105,6 +105,8 @@ enum fit_code fit_check_local_disk(const struct model *m, const struct model_vm 
     if (s == NULL)
         return fit_refuse(ret, FIT_STORAGE, "%s has no local storage for the disk of %s", h->name,
                           vm_label(vm));
+    if (s->fault != NULL)
+        return fit_files_refuse_pool(s, h, ret);
     if (s->free_mib == QUANTITY_UNKNOWN)
         return fit_refuse(ret, FIT_UNKNOWN_STORAGE, "the free space of %s on %s is not known",
                           s->name, h->name);

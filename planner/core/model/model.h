@@ -116,6 +116,7 @@ struct model_storage {
     const char *name;
     const char *mount;            /* which shared file system, and where; or NULL */
     const char *mount_by_address; /* the same with the server's address for its name; or NULL */
+    const char *fault;            /* why it takes no disks, as "PROBLEM; REMEDY"; or NULL */
     enum tri shared;
     int64_t free_mib, total_mib;
     int64_t planned_mib; /* the space that applied_new() has subtracted from free_mib */

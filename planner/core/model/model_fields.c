@@ -130,6 +130,7 @@ static const struct field storage_fields[] = {
     {"total_mib", FIELD_FLOOR, offsetof(struct model_storage, total_mib), NULL},
     {"mount", FIELD_STRING, offsetof(struct model_storage, mount), NULL},
     {"mount_by_address", FIELD_STRING, offsetof(struct model_storage, mount_by_address), NULL},
+    {"fault", FIELD_STRING, offsetof(struct model_storage, fault), NULL},
     {0},
 };
 

@@ -5,12 +5,32 @@
 #include "agent/io/config/host_security.h"
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/libvirt/host/host.h"
 #include "agent/io/libvirt/host/pool_list.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/storage/rbd.h"
+#include "planner/core/model/blocker.h"
+#include "planner/core/model/pool_fault.h"
 #include "proto/base/fd.h"
 #include "proto/base/texts.h"
 #include "tls/pki/file.h"
+
+static void add_pool_faults(const Skein__HostCapability *cap, struct hv_findings *f)
+{
+    for (size_t i = 0; i < cap->n_offers; i++) {
+        struct pool_fault fault;
+        struct blocker b;
+        if (!pool_fault_parse(cap->offers[i], &fault))
+            continue;
+        bool is_active =
+            FIND_POINTER_BY_TEXT(cap->storage, cap->n_storage, name, fault.pool) != NULL;
+        _cleanup_(freep) char *text =
+            xasprintf("%s: storage pool %s takes no disks: %s",
+                      is_active ? "STORAGE" : "POOL_INACTIVE", fault.pool, fault.text);
+        blocker_read(text, "", &b);
+        finding_add(f, b.code, b.remedy, "%s", b.said);
+    }
+}
 
 static void examine_pools(virConnectPtr conn, struct hv_findings *f)
 {
@@ -25,14 +45,22 @@ static void examine_pools(virConnectPtr conn, struct hv_findings *f)
         texts_free(hung, n);
         return; /* the list of inactive pools would hang too */
     }
+    _cleanup_(host_pools_done) struct host_pools pools = {0};
+    _cleanup_(host_capability_drop) Skein__HostCapability *cap =
+        codec_new_message(&skein__host_capability__descriptor);
+    host_storage(conn, NULL, cap, &pools, &ignored);
+    add_pool_faults(cap, f);
     LIBVIRT_EACH (virStoragePool, pool, virConnectListAllStoragePools, conn,
                   VIR_CONNECT_LIST_STORAGE_POOLS_INACTIVE) {
         int wanted = 0;
+        const char *name = virStoragePoolGetName(pool);
+        if (pool_fault_find(cap->offers, cap->n_offers, name) != NULL)
+            continue;
         if (virStoragePoolGetAutostart(pool, &wanted) == 0 && wanted)
             finding_add(f, "POOL_INACTIVE", NULL,
                         "storage pool %s has autostart enabled but is not active, so VMs with a "
                         "disk in it cannot migrate to this host",
-                        virStoragePoolGetName(pool));
+                        name);
     }
 }
 

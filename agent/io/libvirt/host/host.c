@@ -11,14 +11,19 @@
 #include "agent/io/host/probe.h"
 #include "agent/io/host/qemu_build.h"
 #include "agent/io/host/storage/mounts.h"
+#include "agent/io/libvirt/host/pool_faults.h"
 #include "agent/io/libvirt/host/pool_list.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "planner/core/constraints/physical_memory.h"
+#include "planner/core/model/pool_fault.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/order.h"
+#include "proto/base/tidy.h"
+#include "proto/canon.h"
 #include "proto/codec.h"
+#include "proto/json_read.h"
 
 #define CELLS_MAX 256
 #define MOUNTS_MAX 64
@@ -238,16 +243,31 @@ static bool find_shared_mount(const struct host_pools *pools, const struct pool_
     return p->path[0] == '/' && probe_mount_of(pools->mounts, real, ret) && ret->shared;
 }
 
-/* Free space: of local directories from the file system itself (libvirt's number is as old as the
- * pool's last refresh), of all others from libvirt, as a dead server must not hang us. */
-static void pool_space(const struct listed_pool *pool, const struct host_pool *p,
-                       bool is_accessible, Skein__Pool *out)
-{
+struct space_query {
+    char path[PATH_MAX];
     struct statvfs fs;
-    bool directory = strcmp(p->xml.type, "dir") == 0 || strcmp(p->xml.type, "fs") == 0;
-    if (is_accessible && !p->shared && directory && statvfs(p->xml.path, &fs) == 0) {
-        out->free_mib = (uint64_t)fs.f_bavail * fs.f_frsize >> 20;
-        out->total_mib = (uint64_t)fs.f_blocks * fs.f_frsize >> 20;
+    bool is_known;
+};
+
+static void query_space(void *data)
+{
+    struct space_query *q = data;
+    q->is_known = statvfs(q->path, &q->fs) == 0;
+}
+
+/* Asks the file system itself if possible, because libvirt's figures are as old as the pool's last
+ * refresh. */
+static void pool_space(const struct listed_pool *pool, const struct host_pools *pools,
+                       const struct pool_xml *xml, Skein__Pool *out)
+{
+    struct space_query q = {0};
+    snprintf(q.path, sizeof q.path, "%s", xml->path);
+    bool is_own_directory = !pools->far && pool_holds_files(xml);
+    if (is_own_directory && !mounts_is_on_hung_fuse(pools->mounts, q.path))
+        mounts_call(pools->mounts, q.path, query_space, &q, sizeof q);
+    if (q.is_known) {
+        out->free_mib = (uint64_t)q.fs.f_bavail * q.fs.f_frsize >> 20;
+        out->total_mib = (uint64_t)q.fs.f_blocks * q.fs.f_frsize >> 20;
     } else if (pool->has_info) {
         out->free_mib = pool->info.available >> 20;
         out->total_mib = pool->info.capacity >> 20;
@@ -278,6 +298,13 @@ static Skein__Pool *add_storage(Skein__HostCapability *cap, const char *name, bo
     return p;
 }
 
+static void add_fault(Skein__HostCapability *cap, const char *pool, const char *fault)
+{
+    _cleanup_(freep) char *text = xasprintf(POOL_FAULT_PREFIX "%s/%s", pool, fault);
+    _cleanup_(freep) char *offer = text_label(text, CODEC_NAME_MAX);
+    strings_add(&cap->offers, &cap->n_offers, offer);
+}
+
 static void add_pool(const struct listed_pool *pool, Skein__HostCapability *cap,
                      struct host_pools *pools)
 {
@@ -292,9 +319,14 @@ static void add_pool(const struct listed_pool *pool, Skein__HostCapability *cap,
     }
     bool is_mounted = find_shared_mount(pools, &p.xml, &mount);
     p.shared = is_mounted || texts_contain(shared_types, p.xml.type);
+    if (!pools->far)
+        p.fault = pool_faults_check(pools->mounts, pool, &p.xml);
     ARRAY_PUSH(pools->items, pools->n, p);
     Skein__Pool *out = add_storage(cap, p.xml.name, p.shared, is_mounted ? &mount : NULL);
-    pool_space(pool, &p, !pools->far && !mounts_is_on_hung_fuse(pools->mounts, p.xml.path), out);
+    if (p.fault != NULL) /* the space may be that of another file system */
+        add_fault(cap, p.xml.name, p.fault);
+    else
+        pool_space(pool, pools, &p.xml, out);
     out->has_no_holes = out->no_holes =
         !pools->far && is_mounted && !mounts_punch_holes(pools->mounts, p.xml.path);
 }
@@ -323,6 +355,13 @@ void host_add_mounts(const char *mounts, Skein__HostCapability *cap)
 
 DEFINE_TEXT_ORDER(compare_pools, Skein__Pool *, ->name)
 
+static void add_lost_pools(const struct pool_list *list, Skein__HostCapability *cap)
+{
+    _cleanup_json_ json_t *lost = pool_faults_find_lost(list);
+    JSON_EACH_MEMBER (name, fault, lost)
+        add_fault(cap, name, json_string_value(fault));
+}
+
 static int read_pools(virConnectPtr conn, Skein__HostCapability *cap, struct host_pools *pools,
                       struct err *err)
 {
@@ -334,13 +373,17 @@ static int read_pools(virConnectPtr conn, Skein__HostCapability *cap, struct hos
         return -(int)err->code;
     for (size_t i = 0; i < list.n; i++)
         add_pool(&list.items[i], cap, pools);
+    if (!pools->far && !list.is_stale)
+        add_lost_pools(&list, cap);
     return 0;
 }
 
 void host_pools_done(struct host_pools *pools)
 {
-    for (size_t i = 0; i < pools->n; i++)
+    for (size_t i = 0; i < pools->n; i++) {
         pool_xml_done(&pools->items[i].xml);
+        free(pools->items[i].fault);
+    }
     free(pools->items);
     free(pools->mounts);
     *pools = (struct host_pools){0};

@@ -11,6 +11,7 @@
 struct host_pool {
     struct pool_xml xml;
     bool shared;
+    char *fault; /* why it takes no disks (host/storage/pool_records.h), or NULL */
 };
 
 struct host_pools {

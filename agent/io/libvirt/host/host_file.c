@@ -5,9 +5,9 @@
 #include <time.h>
 
 #include "agent/io/definition/xml_priv.h"
+#include "agent/io/libvirt/host/pool_refresh.h"
 #include "proto/base/hash.h"
-
-#define POOL_PREFIX "skein-transfer-"
+#include "proto/base/texts.h"
 
 /* libvirt allows one pool per directory. Concurrent migrations to a host therefore share the
  * transient pool, and one may remove it while another uses it. An open stream is not affected. */
@@ -37,17 +37,22 @@ static virStoragePoolPtr open_pool(virConnectPtr conn, const char *directory)
     if (pool != NULL)
         return pool;
     hash_sha256_hex(directory, strlen(directory), hex);
+    _cleanup_(freep) char *name = xasprintf(HOST_FILE_POOL_PREFIX "%.8s", hex);
+    pool = virStoragePoolLookupByName(conn, name);
+    if (pool != NULL)
+        return pool;
+    /* The lookup ignores a stopped pool, which still forbids a second pool with the same path.
+     * libvirt compares paths as text, so "/." leaves an admin's stopped pool alone. */
     _xml_text_ path = escaped(directory);
-    _cleanup_(freep) char *xml = xasprintf("<pool type='dir'><name>" POOL_PREFIX
-                                           "%.8s</name><target><path>%s</path></target></pool>",
-                                           hex, path);
+    _cleanup_(freep) char *xml = xasprintf(
+        "<pool type='dir'><name>%s</name><target><path>%s/.</path></target></pool>", name, path);
     return virStoragePoolCreateXML(conn, xml, 0);
 }
 
 /* Also removes a transient pool that an interrupted agent has left. */
 static void close_pool(virStoragePoolPtr pool)
 {
-    if (strncmp(virStoragePoolGetName(pool), POOL_PREFIX, strlen(POOL_PREFIX)) == 0)
+    if (starts_with(virStoragePoolGetName(pool), HOST_FILE_POOL_PREFIX))
         virStoragePoolDestroy(pool);
     virStoragePoolFree(pool);
 }
@@ -109,15 +114,12 @@ static int use_pool(virStoragePoolPtr pool, enum file_action action, struct host
 {
     const char *name = strrchr(f->path, '/') + 1;
     bool opens = action == FILE_READ || action == FILE_WRITE;
-    /* A copy opens its file many times, and libvirt knows the file by then. */
+    /* A copy opens its file many times, and a stream fails by itself if the file is gone. */
     _cleanup_volume_ virStorageVolPtr volume = opens ? virStorageVolLookupByName(pool, name) : NULL;
-    if (volume != NULL)
-        return use_volume(volume, action, f, err);
-    if (virStoragePoolRefresh(pool, 0) < 0)
-        return libvirt_error(err, "cannot read the directory of %s", f->path);
-    volume = virStorageVolLookupByName(pool, name);
-    if (volume == NULL && (opens || virGetLastErrorCode() != VIR_ERR_NO_STORAGE_VOL))
-        return libvirt_error(err, "cannot look up %s", f->path);
+    if (volume == NULL && pool_find_volume(pool, name, &volume, err) < 0)
+        return -(int)err->code;
+    if (volume == NULL && opens)
+        return err_set(err, ERR_HYPERVISOR, "cannot open %s: the file does not exist", f->path);
     f->exists = volume != NULL;
     if (!f->exists && action != FILE_CREATE)
         return 0;
@@ -150,7 +152,9 @@ static int perform(virConnectPtr conn, enum file_action action, struct host_file
             close_pool(pool);
         if (rc == 0)
             return 0;
-        if (attempt == ATTEMPTS || failure.code == ERR_INCOMPATIBLE) {
+        /* A refresh has done its own waiting. */
+        bool is_final = failure.code == ERR_INCOMPATIBLE || failure.code == ERR_UNAVAILABLE;
+        if (attempt == ATTEMPTS || is_final) {
             *err = failure;
             return rc;
         }

@@ -3,15 +3,18 @@
 #include "agent/core/base/hv_needs.h"
 #include "agent/core/base/memory.h"
 #include "agent/core/model/judge.h"
+#include "agent/core/storage/verbatim.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/host/storage/files.h"
 #include "agent/io/libvirt/host/host.h"
+#include "agent/io/libvirt/host/pool_refresh.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/storage/arrival.h"
 #include "agent/io/libvirt/storage/disks.h"
 #include "planner/core/model/arrival_memory.h"
 #include "planner/core/model/metrics.h"
 #include "proto/codec.h"
+#include "tls/pki/file.h"
 
 static void first_found(void *arg, const char *code, const char *message, const char *remedy)
 {
@@ -91,6 +94,38 @@ static int admit_copies(const Skein__HostCapability *cap, const Skein__VmDetail 
     return 0;
 }
 
+static int admit_path(const struct host_pools *pools, const struct hv_move *move, const char *path,
+                      struct err *err)
+{
+    const struct host_pool *pool = leftovers_pool_of(pools, path);
+    if (pool == NULL || pool->fault == NULL)
+        return 0;
+    return err_set_cause(err, ERR_INCOMPATIBLE, "STORAGE",
+                         "STORAGE: cannot copy %s: pool %s on %s takes no disks: %s", path,
+                         pool->xml.name, move->to, pool->fault);
+}
+
+/* A file system may have gone since the leader received this host's report. */
+static int admit_pools(const struct host_pools *pools, const Skein__HostCapability *cap,
+                       const Skein__VmDetail *vm, const struct hv_move *move, struct err *err)
+{
+    const struct disk_move check = {vm, &move->how, move->to, &move->map};
+    for (size_t i = 0; verbatim_image_at(vm, i) != NULL; i++) {
+        const Skein__DiskImage *disk = verbatim_image_at(vm, i);
+        _cleanup_(freep) char *path = disk_describe_dest_image(&check, disk, cap).path;
+        if (disk_is_copied(disk, &move->how) && admit_path(pools, move, path, err) < 0)
+            return -(int)err->code;
+        for (size_t k = 0; k < disk->n_reads; k++) {
+            const Skein__DiskLayer *layer = disk->reads[k];
+            if (!disk_copy_includes_read_only_file(disk, layer, &move->how))
+                continue;
+            if (!file_exists(layer->path) && admit_path(pools, move, layer->path, err) < 0)
+                return -(int)err->code;
+        }
+    }
+    return 0;
+}
+
 static int admit_memory(const struct libvirt *lv, virConnectPtr conn,
                         const Skein__HostCapability *cap, const Skein__VmDetail *vm,
                         struct err *err)
@@ -156,8 +191,8 @@ static int admit(struct libvirt *lv, virConnectPtr conn, Skein__HostCapability *
     host_add_devices(&devices, cap);
     host_devices_done(&devices);
     if (admit_identity(conn, move, vm->name != NULL ? vm->name : move->vm, err) < 0 ||
-        admit_needs(lv, cap, vm, move, err) < 0 || host_admit_devices(conn, vm, err) < 0 ||
-        admit_copies(cap, vm, move, err) < 0 ||
+        admit_pools(&pools, cap, vm, move, err) < 0 || admit_needs(lv, cap, vm, move, err) < 0 ||
+        host_admit_devices(conn, vm, err) < 0 || admit_copies(cap, vm, move, err) < 0 ||
         (move->how.mode != MIGRATE_OFFLINE && admit_memory(lv, conn, cap, vm, err) < 0) ||
         libvirt_check_transport(move, cap, "server", err) < 0)
         return -(int)err->code;
@@ -179,11 +214,12 @@ static int admit_start(const struct libvirt *lv, virConnectPtr conn, const struc
  * that the VM has nothing in are let be: one that cannot be read would be switched off. */
 static void refresh_pools(virConnectPtr conn, const Skein__VmDetail *vm)
 {
+    struct err ignored; /* the migration reports a file that libvirt cannot create */
     const unsigned flags = VIR_CONNECT_LIST_STORAGE_POOLS_ACTIVE |
                            VIR_CONNECT_LIST_STORAGE_POOLS_DIR | VIR_CONNECT_LIST_STORAGE_POOLS_FS;
     LIBVIRT_EACH (virStoragePool, pool, virConnectListAllStoragePools, conn, flags)
         if (texts_contain_n(vm->storage, vm->n_storage, virStoragePoolGetName(pool)))
-            virStoragePoolRefresh(pool, 0);
+            pool_refresh(pool, &ignored);
 }
 
 int libvirt_admit(struct hypervisor *hv, const struct hv_move *move, const Skein__VmDetail *vm,

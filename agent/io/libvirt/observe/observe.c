@@ -4,6 +4,7 @@
 
 #include "agent/io/host/probe.h"
 #include "agent/io/host/storage/mounts.h"
+#include "agent/io/host/storage/pool_records.h"
 #include "agent/io/libvirt/observe/observer.h"
 #include "proto/base/clock.h"
 
@@ -17,6 +18,8 @@
 
 struct observer *observer_new(struct libvirt *lv)
 {
+    if (lv->state_dir != NULL)
+        pool_records_open(lv->state_dir);
     struct observer *o = xcalloc(1, sizeof *o);
     pthread_mutex_init(&o->lock, NULL);
     pthread_cond_init(&o->idle, NULL);

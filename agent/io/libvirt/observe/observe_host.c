@@ -7,7 +7,9 @@
 #include "agent/io/libvirt/migration/edits.h"
 #include "agent/io/libvirt/observe/observer.h"
 #include "agent/io/libvirt/vm/state.h"
+#include "planner/core/model/pool_fault.h"
 #include "proto/base/clock.h"
+#include "proto/base/texts.h"
 
 #define RESOURCE_PERIOD 15000    /* pools and networks change rarely, and cost a call each */
 #define CAPABILITY_PERIOD 600000 /* an upgrade of QEMU is found by then */
@@ -59,6 +61,31 @@ static bool have_shared_mounts_changed(const struct host_facts *facts)
     return strcmp(now, before) != 0;
 }
 
+static bool has_pool_mount_changed(const struct host_facts *facts)
+{
+    if (facts == NULL || facts->pools.far)
+        return false;
+    _cleanup_(freep) char *mounts = probe_mounts();
+    if (mounts == NULL || strcmp(mounts, facts->pools.mounts) == 0)
+        return false;
+    for (size_t i = 0; i < facts->pools.n; i++) {
+        struct probe_mount before = {0}, now = {0};
+        probe_mount_of(facts->pools.mounts, facts->pools.items[i].xml.path, &before);
+        probe_mount_of(mounts, facts->pools.items[i].xml.path, &now);
+        if (strcmp(before.target, now.target) != 0 || strcmp(before.source, now.source) != 0)
+            return true;
+    }
+    return false;
+}
+
+static bool has_pool_fault(const struct host_facts *facts)
+{
+    for (size_t i = 0; facts != NULL && i < facts->capability->n_offers; i++)
+        if (starts_with(facts->capability->offers[i], POOL_FAULT_PREFIX))
+            return true;
+    return false;
+}
+
 /* An obstacle refuses migrations, so its end must not wait for the next period. */
 static bool has_obstacle_ended(const struct host_facts *facts)
 {
@@ -94,6 +121,9 @@ static int refresh_host(struct observer *o, virConnectPtr conn, struct err *err)
     if (stamp != o->contents_stamp || has_obstacle_ended(o->facts))
         o->facts_at = 0;
     o->contents_stamp = stamp;
+    /* An admin who has repaired a pool should not have to wait for the next period. */
+    if (has_pool_fault(o->facts) || has_pool_mount_changed(o->facts))
+        o->facts_at = 0;
     if (have_shared_mounts_changed(o->facts)) {
         o->facts_at = 0;
         o->mounts_changed_in = o->round;

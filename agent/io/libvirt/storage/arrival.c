@@ -6,6 +6,7 @@
 #include "agent/io/host/storage/files.h"
 #include "agent/io/host/storage/mounts.h"
 #include "agent/io/libvirt/host/pool_list.h"
+#include "agent/io/libvirt/host/pool_refresh.h"
 #include "agent/io/libvirt/query.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
@@ -207,20 +208,13 @@ static bool lacks_a_volume(virConnectPtr conn, const struct host_pools *pools,
 static int refresh_pool(virConnectPtr conn, const char *name, struct err *err)
 {
     _cleanup_pool_ virStoragePoolPtr pool = virStoragePoolLookupByName(conn, name);
-    if (pool == NULL || virStoragePoolRefresh(pool, 0) == 0)
+    if (pool == NULL || pool_refresh(pool, err) == 0)
         return 0;
-    int rc = libvirt_error(err, "cannot refresh storage pool %s for an arriving VM", name);
-    if (virStoragePoolIsActive(pool) == 1)
-        return rc;
-    /* libvirt has stopped the pool. The cause can be brief, such as a file that another host was
-     * deleting. */
-    if (virStoragePoolCreate(pool, 0) < 0)
-        log_warn("%s; libvirt has stopped the pool", err->msg);
-    return 0;
+    /* The health names a pool that has stopped. */
+    return virStoragePoolIsActive(pool) == 1 ? -(int)err->code : 0;
 }
 
-/* A refresh reads every volume, and stops a pool that it cannot read, so it is done only if needed.
- */
+/* A refresh reads every volume, so it is done only if needed. */
 static int refresh_pools(virConnectPtr conn, const struct host_pools *pools,
                          const struct volume_names *names, struct err *err)
 {

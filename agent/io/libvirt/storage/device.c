@@ -4,6 +4,7 @@
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/host/host.h"
+#include "agent/io/libvirt/host/pool_refresh.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "proto/base/order.h"
 #include "proto/base/texts.h"
@@ -25,7 +26,8 @@ int libvirt_refresh_pool(virConnectPtr conn, const char *name, virStoragePoolPtr
     *ret = virStoragePoolLookupByName(conn, name);
     if (*ret == NULL)
         return libvirt_error(err, "cannot find pool %s", name);
-    virStoragePoolRefresh(*ret, 0);
+    struct err ignored; /* the callers work on single volumes */
+    pool_refresh(*ret, &ignored);
     return 0;
 }
 

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "agent/core/storage/disk_check.h"
+#include "agent/io/libvirt/host/pool_refresh.h"
 #include "proto/base/clock.h"
 #include "proto/base/fd.h"
 #include "proto/base/log.h"
@@ -144,7 +145,7 @@ static int create_volume(const struct job *job, off_t size, virStorageVolPtr *re
                   "<target><format type='raw'/></target></volume>",
                   name, (long long)size);
     _cleanup_pool_ virStoragePoolPtr pool = NULL;
-    if (libvirt_refresh_pool(job->conn, job->pool, &pool, err) < 0)
+    if (pool_open_for_creation(job->conn, job->pool, job->path, &pool, err) < 0)
         return -(int)err->code;
     *ret = virStorageVolCreateXML(pool, xml, 0);
     return *ret != NULL ? 0 : libvirt_error(err, "cannot create %s", job->path);

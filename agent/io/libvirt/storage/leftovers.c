@@ -13,6 +13,8 @@
 #include "agent/io/host/storage/files.h"
 #include "agent/io/host/storage/image.h"
 #include "agent/io/host/storage/mounts.h"
+#include "agent/io/libvirt/host/pool_list.h"
+#include "agent/io/libvirt/host/pool_refresh.h"
 #include "agent/io/libvirt/storage/disks.h"
 #include "agent/io/libvirt/storage/kept_disks.h"
 #include "proto/base/clock.h"
@@ -45,16 +47,10 @@ void leftovers_unlock(void)
     pthread_mutex_unlock(&lock);
 }
 
-static bool holds_files(const struct host_pool *pool)
-{
-    return text_is(pool->xml.type, "dir") || text_is(pool->xml.type, "fs") ||
-           text_is(pool->xml.type, "netfs");
-}
-
 /* Returns true for a file or LVM pool, in which Skein can create and delete volumes. */
 static bool holds_disks(const struct host_pool *pool)
 {
-    return holds_files(pool) || text_is(pool->xml.type, "logical");
+    return pool_holds_files(&pool->xml) || text_is(pool->xml.type, "logical");
 }
 
 const struct host_pool *leftovers_pool_of(const struct host_pools *pools, const char *path)
@@ -207,7 +203,8 @@ static int search_all(struct search *s, const char *except, struct err *err)
         s->user = xstrdup("a process that holds its lock");
     visit_local_pools(pools, search_image, s);
     for (const struct host_pool *p = pools->items; p < pools->items + pools->n; p++)
-        if (s->user == NULL && p->shared && holds_files(p) && search_shared_pool(s, p, err) < 0)
+        if (s->user == NULL && p->shared && pool_holds_files(&p->xml) &&
+            search_shared_pool(s, p, err) < 0)
             return -(int)err->code;
     return 0;
 }
@@ -237,10 +234,12 @@ int leftovers_find_vm_using_file(virConnectPtr conn, const struct host_pools *po
 int leftovers_delete_volume(virConnectPtr conn, const struct host_pool *pool, const char *path,
                             struct err *err)
 {
-    _cleanup_pool_ virStoragePoolPtr p = NULL;
-    if (libvirt_refresh_pool(conn, pool->xml.name, &p, err) < 0)
+    _cleanup_pool_ virStoragePoolPtr p = virStoragePoolLookupByName(conn, pool->xml.name);
+    _cleanup_volume_ virStorageVolPtr volume = NULL;
+    if (p == NULL)
+        return libvirt_error(err, "cannot find pool %s", pool->xml.name);
+    if (pool_find_volume(p, strrchr(path, '/') + 1, &volume, err) < 0)
         return -(int)err->code;
-    _cleanup_volume_ virStorageVolPtr volume = virStorageVolLookupByName(p, strrchr(path, '/') + 1);
     if (volume != NULL ? virStorageVolDelete(volume, 0) < 0 : access(path, F_OK) == 0)
         return libvirt_error(err, "cannot delete %s", path);
     return 0;

@@ -366,6 +366,8 @@ static void pool_moves(void **state)
     f.offer = (char *)"hung:fast";
     f.to.n_offers = 1;
     assert_string_equal(check(&f), "STORAGE_HUNG");
+    f.offer = (char *)"fault:fast/its file system is not mounted at /fast; mount it";
+    assert_string_equal(check(&f), "STORAGE");
     f.disk.checkpoints = 1;
     assert_string_equal(check(&f), "DISK_LOSS");
 }
