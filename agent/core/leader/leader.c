@@ -186,6 +186,15 @@ void leader_evaluated(struct leader *d, struct step *s, const struct view *view,
 
 /* ---- the tick ---- */
 
+static bool had_state_before(const struct leader *d, const struct view *view)
+{
+    const Skein__HostDetail *own = d->conf->own;
+    FOR_EACH_VIEW_HOST (host, view)
+        if (host->capability != NULL && host->capability->was_member)
+            return true;
+    return own != NULL && own->capability != NULL && own->capability->was_member;
+}
+
 /* What this host holds that is newer than what the voters agreed on, and follows it. */
 static void agree_on_roots(struct leader *d, struct step *s, const struct view *view,
                            const struct state *state)
@@ -204,7 +213,7 @@ static void agree_on_roots(struct leader *d, struct step *s, const struct view *
     }
     Skein__Roots *roots = leader_make_roots_entry(state, &next);
     roots->has_state_lost = roots->state_lost =
-        state_roots(state) == NULL && upgrade_had_state_before(d->conf, view);
+        state_roots(state) == NULL && had_state_before(d, view);
     term_propose(d->term, s, "roots", LEADER_ENTRY(ROOTS, roots, roots));
     skein__roots__free_unpacked(roots, NULL);
 }

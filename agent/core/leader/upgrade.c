@@ -68,15 +68,6 @@ json_t *upgrade_list_remaining_hosts(const struct node_conf *conf, const struct 
     return remaining;
 }
 
-bool upgrade_had_state_before(const struct node_conf *conf, const struct view *view)
-{
-    const Skein__HostDetail *own = conf->own;
-    FOR_EACH_VIEW_HOST (host, view)
-        if (host->capability != NULL && host->capability->was_member)
-            return true;
-    return own != NULL && own->capability != NULL && own->capability->was_member;
-}
-
 static void propose_newest(struct leader *d, struct step *s)
 {
     if (!term_is_busy(d->term, PROPOSAL_KEY))

@@ -17,7 +17,4 @@ json_t *upgrade_list_remaining_hosts(const struct node_conf *conf, const struct 
 bool upgrade_raise_version(struct leader *d, struct step *s, const struct view *view,
                            const struct state *state);
 
-/* Returns true if some host reports that it was a member before the voters' state began. */
-bool upgrade_had_state_before(const struct node_conf *conf, const struct view *view);
-
 #endif
