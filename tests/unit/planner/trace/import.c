@@ -58,6 +58,10 @@ static void every_form_gives_the_same_loads(void **state _unused_)
         {"Time,VM,Memory usage %,CPU usage %\n2026/11/13 00:00,a,90,25\n2026/11/13 06:00,a,90,50",
          {0}},
         {"time,vm,cpu_percent,mem_usage_percent\n1794549600,a,50,9\n1794528000,a,25,9", {0}},
+        {"time,vm,cpu_percent,\"long\nnote\"\r\n1794549600,a,50,\"x,\r\n\r\n# "
+         "\"\"y\"\"\n\"\r\n1794528000,a,25,5\" disk",
+         {0}},
+        {"note;time;vm;cpu_percent\n\"\nx;y\";1794549600;a;50\n;1794528000;a;25", {0}},
         {"a,time\n25 %,46339\n50 %,46339.25", {0}},
         {"Time,\"{domain=\"\"a\"\"}\"\r11/13/2026 12:00 AM,25\r11/13/2026 6:00 AM,50", {0}},
         {"Time,{job=\"b\",domain=\"a\"}\n13 Nov 2026,1\n13 Nov 2026 06:00,2",
