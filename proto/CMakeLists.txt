@@ -1,5 +1,6 @@
 # The vocabulary: base types, messages, codec.
 find_program(PROTOC_C protoc-c REQUIRED)
+find_library(UNISTRING unistring REQUIRED) # it has no pkg-config file
 file(GLOB protos CONFIGURE_DEPENDS *.proto)
 set(generated "")
 foreach(file ${protos})
@@ -29,4 +30,4 @@ add_dependencies(skein_proto skein_messages)
 target_link_libraries(skein_proto INTERFACE
     $<$<NOT:$<STREQUAL:$<TARGET_PROPERTY:TYPE>,MODULE_LIBRARY>>:skein_messages>)
 target_link_libraries(skein_proto PUBLIC PkgConfig::libprotobuf_c PkgConfig::jansson
-                                         PkgConfig::gnutls m)
+                                         PkgConfig::gnutls ${UNISTRING} m)

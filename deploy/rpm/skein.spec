@@ -47,6 +47,7 @@ BuildRequires:  pkgconfig(raft) >= 0.22
 BuildRequires:  pkgconfig(smartcols)
 BuildRequires:  pkgconfig(sqlite3)
 BuildRequires:  pkgconfig(yajl)
+BuildRequires:  libunistring-devel
 BuildRequires:  uthash-devel
 BuildRequires:  pkgconfig(yaml-0.1)
 Provides:       bundled(js-dygraphs) = %{dygraphs}

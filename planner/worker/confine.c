@@ -7,6 +7,7 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "proto/base/util.h"
@@ -127,6 +128,7 @@ static int filter_calls(bool seeks, struct err *err)
 
 int confine_self(const struct confine_limits *limits, int keep_fd, struct err *err)
 {
+    tzset(); /* otherwise the first call of gmtime_r() opens the time zone file */
     if (close_range((unsigned)keep_fd + 1, ~0U, 0) != 0)
         return err_set(err, ERR_IO, "close_range: %s", strerror(errno));
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 || prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) != 0 ||

@@ -1,5 +1,6 @@
 #include "proto/base/hash.h"
 
+#include <ctype.h>
 #include <gnutls/crypto.h>
 #include <stdio.h>
 #include <string.h>
@@ -45,14 +46,25 @@ void hash_domain(const char *domain, const void *data, size_t len, uint8_t ret[H
     hash_done(h, ret);
 }
 
+void hex_encode(const void *data, size_t len, char *ret)
+{
+    const gnutls_datum_t bytes = {.data = (unsigned char *)data, .size = (unsigned)len};
+    size_t size = 2 * len + 1;
+    ret[0] = '\0';
+    int rc = gnutls_hex_encode(&bytes, ret, &size);
+    REQUIRE(rc == 0);
+}
+
+void hex_encode_upper(const void *data, size_t len, char *ret)
+{
+    hex_encode(data, len, ret);
+    for (char *c = ret; *c != '\0'; c++)
+        *c = (char)toupper((unsigned char)*c);
+}
+
 void hash_hex(const uint8_t hash[HASH_SIZE], char ret[HASH_HEX_SIZE])
 {
-    static const char digits[] = "0123456789abcdef";
-    for (size_t i = 0; i < HASH_SIZE; i++) {
-        ret[2 * i] = digits[hash[i] >> 4];
-        ret[2 * i + 1] = digits[hash[i] & 15];
-    }
-    ret[2 * HASH_SIZE] = '\0';
+    hex_encode(hash, HASH_SIZE, ret);
 }
 
 void hash_sha256_hex(const void *data, size_t len, char ret[HASH_HEX_SIZE])

@@ -21,6 +21,10 @@ struct hash_run *hash_begin(const char *domain);
 void hash_more(struct hash_run *h, const void *data, size_t len);
 void hash_done(struct hash_run *h, uint8_t ret[HASH_SIZE]);
 
+/* Write 2 * len digits and a NUL. */
+void hex_encode(const void *data, size_t len, char *ret);
+void hex_encode_upper(const void *data, size_t len, char *ret);
+
 void hash_hex(const uint8_t hash[HASH_SIZE], char ret[HASH_HEX_SIZE]);
 void hash_sha256_hex(const void *data, size_t len, char ret[HASH_HEX_SIZE]);
 void hash_domain_hex(const char *domain, const void *data, size_t len, char ret[HASH_HEX_SIZE]);

@@ -1,6 +1,7 @@
 #include "proto/base/tidy.h"
 
 #include <stdint.h>
+#include <unistr.h>
 
 #include "proto/base/util.h"
 
@@ -14,20 +15,19 @@ static const struct {
     {0xfeff, 0xfeff}, {0xffa0, 0xffa0}, {0xfff9, 0xfffb}, {0xe0000, 0xe0fff},
 };
 
-/* A character of UTF-8, and how many bytes it has; what is none counts as one byte. */
+#define UTF8_BYTES_MAX 4
+
+/* Decodes a character of UTF-8. An invalid byte counts as one character, with its own value. */
 static uint32_t character_at(const unsigned char *s, size_t *ret_len)
 {
-    size_t len = s[0] >= 0xf0 ? 4 : s[0] >= 0xe0 ? 3 : s[0] >= 0xc0 ? 2 : 1;
-    uint32_t c = len == 1 ? s[0] : s[0] & (0x7fu >> len);
     *ret_len = 1;
-    if (s[0] >= 0xf8)
+    if (s[0] < 0x80)
         return s[0];
-    for (size_t i = 1; i < len; i++) {
-        if ((s[i] & 0xc0) != 0x80)
-            return s[0];
-        c = c << 6 | (s[i] & 0x3fu);
-    }
-    *ret_len = len;
+    ucs4_t c;
+    int len = u8_mbtoucr(&c, s, strnlen((const char *)s, UTF8_BYTES_MAX - 1) + 1);
+    if (len < 0)
+        return s[0];
+    *ret_len = (size_t)len;
     return c;
 }
 
@@ -74,8 +74,7 @@ static char *escape(const char *text, bool (*must_escape)(uint32_t c, size_t len
 
 static bool breaks_messages(uint32_t c, size_t len)
 {
-    static const uint32_t least[] = {0, 0x20, 0x80, 0x800, 0x10000}; /* by length; RFC 3629 */
-    return c < least[len] || (len == 1 && c >= 0x7f) || (c >= 0xd800 && c < 0xe000) || c > 0x10ffff;
+    return len == 1 && (c < 0x20 || c >= 0x7f);
 }
 
 static bool is_unfit_to_show(uint32_t c, size_t len)
@@ -140,14 +139,7 @@ size_t utf8_length(const unsigned char *s, size_t len)
 {
     if (s[0] < 0x80)
         return 1;
-    size_t n = s[0] >= 0xf0 ? 4 : s[0] >= 0xe0 ? 3 : 2;
-    if (s[0] < 0xc2 || s[0] > 0xf4 || n > len)
-        return 0;
-    for (size_t i = 1; i < n; i++)
-        if ((s[i] & 0xc0) != 0x80)
-            return 0;
-    bool overlong = (s[0] == 0xe0 && s[1] < 0xa0) || (s[0] == 0xf0 && s[1] < 0x90);
-    bool surrogate = s[0] == 0xed && s[1] >= 0xa0;
-    bool beyond = s[0] == 0xf4 && s[1] >= 0x90;
-    return overlong || surrogate || beyond ? 0 : n;
+    ucs4_t c;
+    int n = u8_mbtoucr(&c, s, len);
+    return n > 0 ? (size_t)n : 0;
 }

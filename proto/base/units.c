@@ -2,30 +2,25 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
-/* Days since 1970-01-01 of a proleptic Gregorian date (H. Hinnant, "chrono-compatible low-level
- * date algorithms", days_from_civil). */
-static int64_t days_from_civil(int64_t y, unsigned m, unsigned d)
+#define DAY_S 86400
+
+/* Both conversions use noon, so that a time zone with leap seconds cannot change the date. */
+static int64_t days_from_civil(int y, unsigned m, unsigned d)
 {
-    y -= m <= 2;
-    int64_t era = (y >= 0 ? y : y - 399) / 400;
-    unsigned yoe = (unsigned)(y - era * 400);
-    unsigned doy = (153 * (m > 2 ? m - 3 : m + 9) + 2) / 5 + d - 1;
-    unsigned doe = yoe * 365 + yoe / 4 - yoe / 100 + doy;
-    return era * 146097 + (int64_t)doe - 719468;
+    struct tm noon = {.tm_year = y - 1900, .tm_mon = (int)m - 1, .tm_mday = (int)d, .tm_hour = 12};
+    return timegm(&noon) / DAY_S;
 }
 
-static void civil_from_days(int64_t z, int *y, unsigned *m, unsigned *d)
+static void civil_from_days(int64_t days, int *y, unsigned *m, unsigned *d)
 {
-    z += 719468;
-    int64_t era = (z >= 0 ? z : z - 146096) / 146097;
-    unsigned doe = (unsigned)(z - era * 146097);
-    unsigned yoe = (doe - doe / 1460 + doe / 36524 - doe / 146096) / 365;
-    unsigned doy = doe - (365 * yoe + yoe / 4 - yoe / 100);
-    unsigned mp = (5 * doy + 2) / 153;
-    *d = doy - (153 * mp + 2) / 5 + 1;
-    *m = mp < 10 ? mp + 3 : mp - 9;
-    *y = (int)((int64_t)yoe + era * 400 + (*m <= 2));
+    const time_t noon = days * DAY_S + DAY_S / 2;
+    struct tm date = {0};
+    gmtime_r(&noon, &date);
+    *y = date.tm_year + 1900;
+    *m = (unsigned)date.tm_mon + 1;
+    *d = (unsigned)date.tm_mday;
 }
 
 /* "Z", "+HH:MM" or "-HH:MM" -> minutes east; false when it is none of them. */

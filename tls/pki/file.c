@@ -13,11 +13,11 @@
 
 #define KEY_FILE_MAX (1 << 20)
 
-static int fill_and_sync(int fd, const void *data, size_t len, mode_t mode, gid_t group)
+static int fill(int fd, const void *data, size_t len, mode_t mode, gid_t group)
 {
     if (group != FILE_ANY_GROUP && fchown(fd, (uid_t)-1, group) < 0)
         return -1;
-    return fchmod(fd, mode) < 0 || write_all(fd, data, len) < 0 || fsync(fd) < 0 ? -1 : 0;
+    return fchmod(fd, mode) < 0 || write_all(fd, data, len) < 0 ? -1 : 0;
 }
 
 /* A rename is durable only once its directory is. */
@@ -40,20 +40,38 @@ static void copy_label(const char *from, int to)
         fsetxattr(to, FILE_SELINUX_LABEL, label, (size_t)n, 0);
 }
 
-int file_write(const char *path, const void *data, size_t len, mode_t mode, gid_t group,
-               struct err *err)
+static int replace_file(const char *path, const void *data, size_t len, mode_t mode, gid_t group,
+                        bool syncs, struct err *err)
 {
     _cleanup_(freep) char *temporary = xasprintf("%s.XXXXXX", path);
     _cleanup_(closep) int fd = mkostemp(temporary, O_CLOEXEC);
     if (fd < 0)
         return file_io_error(err, path);
     copy_label(path, fd);
-    if (fill_and_sync(fd, data, len, mode, group) == 0 && rename(temporary, path) == 0 &&
-        sync_parent(path) == 0)
+    int rc = fill(fd, data, len, mode, group);
+    if (rc == 0 && syncs)
+        rc = fsync(fd);
+    if (rc == 0)
+        rc = rename(temporary, path);
+    if (rc == 0 && syncs)
+        rc = sync_parent(path);
+    if (rc == 0)
         return 0;
-    int rc = file_io_error(err, path);
+    rc = file_io_error(err, path);
     unlink(temporary);
     return rc;
+}
+
+int file_write(const char *path, const void *data, size_t len, mode_t mode, gid_t group,
+               struct err *err)
+{
+    return replace_file(path, data, len, mode, group, true, err);
+}
+
+int file_write_unsynced(const char *path, const void *data, size_t len, mode_t mode,
+                        struct err *err)
+{
+    return replace_file(path, data, len, mode, FILE_ANY_GROUP, false, err);
 }
 
 int file_write_world_readable(const char *path, const char *text, struct err *err)

@@ -19,6 +19,11 @@
 int file_write(const char *path, const void *data, size_t len, mode_t mode, gid_t group,
                struct err *err);
 
+/* Like file_write(), for an event loop that must not wait for the disk. A power cut can lose the
+ * file. */
+int file_write_unsynced(const char *path, const void *data, size_t len, mode_t mode,
+                        struct err *err);
+
 /* Writes the text to a file that all users may read. */
 int file_write_world_readable(const char *path, const char *text, struct err *err);
 

@@ -550,9 +550,7 @@ void pki_serial(gnutls_x509_crt_t crt, char ret[SERIAL_SIZE])
     size_t len = sizeof serial;
     if (gnutls_x509_crt_get_serial(crt, serial, &len) < 0)
         len = 0;
-    for (size_t i = 0; i < len; i++)
-        snprintf(ret + 2 * i, 3, "%02X", serial[i]);
-    ret[2 * len] = '\0';
+    hex_encode_upper(serial, len, ret);
 }
 
 void pki_names_done(struct pki_names *names)

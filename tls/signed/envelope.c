@@ -37,8 +37,7 @@ static json_t *payload_json(const json_t *command, const struct cluster *cluster
 {
     char hex[2 * ENVELOPE_NONCE_SIZE + 1];
     msec end = is_until_revoked(command) ? ENVELOPE_NEVER : now + lifetime;
-    for (size_t i = 0; i < ENVELOPE_NONCE_SIZE; i++)
-        snprintf(hex + 2 * i, 3, "%02x", nonce[i]);
+    hex_encode(nonce, ENVELOPE_NONCE_SIZE, hex);
     return json_pack("{s:s, s:s, s:s, s:s, s:o}", "cluster", cluster->uuid, "nonce", hex,
                      "issued_at", TIME_TEXT(now), "expires_at", TIME_TEXT(end), "command",
                      json_deep_copy(command));

@@ -4,6 +4,7 @@
 
 #include "agent/core/notices/morning.h"
 #include "agent/core/notices/wanted.h"
+#include "proto/base/quoted_printable.h"
 #include "proto/base/tidy.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -16,7 +17,6 @@
 #define REMEDY_MAX 1200 /* that of a dead host has a step for each kind of VM */
 #define TEXT_MAX 3600
 #define LINES_MAX 15
-#define MAIL_COLUMNS 75
 
 /* One notice in words. */
 struct line {
@@ -316,25 +316,6 @@ static void add_date(struct buf *b, msec wall)
     buf_addf(b, "Date: %.2s %.3s %.4s %.8s +0000\r\n", t + 8, months + 3 * month, t, t + 11);
 }
 
-static void add_quoted(struct buf *b, const char *text)
-{
-    size_t column = 0;
-    for (const unsigned char *c = (const unsigned char *)text; *c != '\0'; c++) {
-        bool as_is = *c >= ' ' && *c < 0x7f && *c != '=' && (*c != ' ' || c[1] != '\n');
-        if (*c == '\n' || column + (as_is ? 1 : 3) > MAIL_COLUMNS) {
-            buf_adds(b, *c == '\n' ? "\r\n" : "=\r\n");
-            column = 0;
-        }
-        if (*c == '\n')
-            continue;
-        if (as_is)
-            buf_add(b, c, 1);
-        else
-            buf_addf(b, "=%02X", *c);
-        column += as_is ? 1 : 3;
-    }
-}
-
 static char *mail(const struct receiver *r, const struct form_context *c, const json_t *message,
                   const struct words *w)
 {
@@ -347,7 +328,8 @@ static char *mail(const struct receiver *r, const struct form_context *c, const 
              "Content-Type: text/plain; charset=utf-8\r\n"
              "Content-Transfer-Encoding: quoted-printable\r\n\r\n",
              c->from, r->address, w->headline, text_of(message, "id"), strchr(c->from, '@'));
-    add_quoted(&b, text);
+    _cleanup_(freep) char *body = quoted_printable_encode(text, "\r\n");
+    buf_adds(&b, body);
     return buf_take(&b);
 }
 

@@ -1,11 +1,11 @@
 /* month_mail.c - a month as a message with attachments (RFC 2045, 2046). */
 #include "agent/ctl/report/month_show.h"
 #include "proto/base/err.h"
+#include "proto/base/quoted_printable.h"
 #include "proto/base/texts.h"
 
 #define BOUNDARY "=_skein" /* "=_" is in no quoted-printable text */
-#define LINE_MAX_BYTES 76
-#define ADDRESSES_MAX 900 /* within one line of a header */
+#define ADDRESSES_MAX 900  /* within one line of a header */
 
 enum part { TEXT, PAGE, MOVES, DAYS };
 
@@ -20,26 +20,6 @@ bool month_mail_may_go_to(const char *addresses)
 {
     return consists_of(addresses, LETTERS DIGITS "@.+-_=', ", ADDRESSES_MAX) &&
            !consists_of(addresses, ", ", SIZE_MAX);
-}
-
-static void put_quoted(FILE *to, const char *text)
-{
-    int column = 0;
-    for (const unsigned char *c = (const unsigned char *)text; *c != '\0'; c++) {
-        if (*c == '\r' && c[1] == '\n')
-            continue;
-        if (*c == '\n') {
-            fputc('\n', to);
-            column = 0;
-            continue;
-        }
-        if (column + (int)strlen("=XX=") > LINE_MAX_BYTES) {
-            fputs("=\n", to);
-            column = 0;
-        }
-        bool plain = *c == ' ' ? c[1] >= ' ' : *c > ' ' && *c < 127 && *c != '=';
-        column += fprintf(to, plain ? "%c" : "=%02X", *c);
-    }
 }
 
 static char *content_of(enum part part, const struct month *month, const json_t *doc)
@@ -69,7 +49,8 @@ void month_mail(FILE *to, const struct month *month, const json_t *doc, const ch
             fprintf(to, "Content-Disposition: attachment; filename=\"skein-%s%s\"\n", month->name,
                     parts[p].ending);
         fputs("Content-Transfer-Encoding: quoted-printable\n\n", to);
-        put_quoted(to, content);
+        _cleanup_(freep) char *body = quoted_printable_encode(content, "\n");
+        fputs(body, to);
     }
     fputs("\n--" BOUNDARY "--\n", to);
 }

@@ -1,7 +1,5 @@
 #include "agent/io/base/state_file.h"
 
-#include <fcntl.h>
-#include <stdio.h>
 #include <unistd.h>
 
 #include "proto/base/log.h"
@@ -27,26 +25,14 @@ json_t *state_file_read(const char *directory, const char *name)
     return doc;
 }
 
-static int write_file(const char *path, const char *text, size_t len, struct err *err)
-{
-    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-    ssize_t n = fd >= 0 ? write(fd, text, len) : -1;
-    if (fd >= 0 && close(fd) < 0)
-        n = -1;
-    return n == (ssize_t)len ? 0 : err_set(err, ERR_IO, "%s: %m", path);
-}
-
 void state_file_write(const char *directory, const char *name, const json_t *doc)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name), *text = NULL;
-    _cleanup_(freep) char *beside = xasprintf("%s.new", path);
     struct err err;
     size_t len;
     int rc = canon_dump(doc, &text, &len, &err);
     if (rc == 0)
-        rc = write_file(beside, text, len, &err);
-    if (rc == 0 && rename(beside, path) < 0)
-        rc = err_set(&err, ERR_IO, "%s: %m", path);
+        rc = file_write_unsynced(path, text, len, 0600, &err);
     if (rc < 0)
         log_err(&err, "%s", name);
 }

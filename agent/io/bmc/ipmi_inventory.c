@@ -1,6 +1,7 @@
 /* ipmi_inventory.c - a machine's identity and its raw sensor records (IPMI 2.0, 22.14, 35.14, 43).
  */
 #include "agent/io/bmc/ipmi.h"
+#include "proto/base/hash.h"
 #include "proto/json_write.h"
 
 #define GUID_BYTES 16
@@ -14,10 +15,10 @@ enum { READING_UNAVAILABLE = 0x20, READING_SCANNED = 0x40, READING_STATES = 15 }
 
 static char *format_hex(const uint8_t *bytes, int n)
 {
-    struct buf text = {0};
-    for (int i = 0; i < n; i++)
-        buf_addf(&text, "%02x", bytes[i]);
-    return buf_take(&text);
+    size_t len = (size_t)MAX(n, 0);
+    char *text = xcalloc(2 * len + 1, 1);
+    hex_encode(bytes, len, text);
+    return text;
 }
 
 /* ---- identity ---- */

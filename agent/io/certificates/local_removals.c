@@ -84,8 +84,7 @@ static void add_revocations(json_t *list, const char *root, const char *before, 
         return;
     for (size_t i = 0; i < revoked.n; i++) {
         char serial[2 * SERIAL_BYTES + 1];
-        for (size_t k = 0; k < SERIAL_BYTES; k++)
-            snprintf(serial + 2 * k, 3, "%02X", revoked.serials[i][k]);
+        hex_encode_upper(revoked.serials[i], SERIAL_BYTES, serial);
         add(list, "certificate", serial, serial, json_sprintf("the certificate %s", serial));
     }
 }

@@ -20,9 +20,9 @@ static char *names_text(const struct revoked *revoked)
     if (revoked->unmarked)
         buf_adds(&text, "anybody\n");
     for (size_t i = 0; i < revoked->n; i++) {
-        for (size_t k = 0; k < SERIAL_BYTES; k++)
-            buf_addf(&text, "%02x", revoked->serials[i][k]);
-        buf_adds(&text, "\n");
+        char serial[2 * SERIAL_BYTES + 1];
+        hex_encode(revoked->serials[i], SERIAL_BYTES, serial);
+        buf_addf(&text, "%s\n", serial);
     }
     return text.data != NULL ? buf_take(&text) : xstrdup("");
 }
