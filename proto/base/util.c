@@ -122,6 +122,21 @@ void buf_add_url_encoded(struct buf *b, const char *text, const char *keep)
     }
 }
 
+char *url_decode(const char *text, size_t len)
+{
+    struct buf out = {0};
+    for (size_t i = 0; i < len; i++) {
+        char c = text[i];
+        if (c == '%' && i + 2 < len) {
+            const char digits[] = {text[i + 1], text[i + 2], '\0'};
+            c = (char)strtoul(digits, NULL, 16);
+            i += 2;
+        }
+        buf_add(&out, &c, 1);
+    }
+    return buf_take(&out);
+}
+
 char *buf_take(struct buf *b)
 {
     char *s = b->data != NULL ? b->data : xstrdup("");

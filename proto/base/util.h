@@ -129,6 +129,7 @@ void buf_adds(struct buf *b, const char *s);
 void buf_addf(struct buf *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Percent-encodes all bytes except ASCII letters, digits and the characters in keep. */
 void buf_add_url_encoded(struct buf *b, const char *text, const char *keep);
+char *url_decode(const char *text, size_t len); /* reverses that; the caller frees the result */
 char *
 buf_take(struct buf *b); /* the string, "" when empty; the caller frees it; b is empty after */
 

@@ -27,9 +27,9 @@ function measurements(query) {
   }
   const ofVm = { cpu_steal_percent: series((x) => 3 * x), io_mib_s: series((x) => 40 * x) }
   const ofHosts = { cpu_celsius: series((x) => 50 + 20 * x, 97), cpu_max_celsius: series(() => 90), watts: series((x) => 900 + 600 * x),
-    standby: series((x) => Number(x < 0.1) * ('host_hex' in query ? 1 : 2)) }
+    standby: series((x) => Number(x < 0.1) * ('host' in query ? 1 : 2)) }
   return { from: text(from), until: text(until), step_seconds: step,
-    series: { cpu_percent: series((x) => 15 + 40 * x), memory_mib: series(() => 8192), ...('vm_hex' in query ? ofVm : ofHosts) } }
+    series: { cpu_percent: series((x) => 15 + 40 * x), memory_mib: series(() => 8192), ...('vm' in query ? ofVm : ofHosts) } }
 }
 
 /** The responses by path. A function gets the query. @param {string} name appears as a VM's name and in an alarm */

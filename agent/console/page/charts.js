@@ -1,6 +1,5 @@
 /** The charts of the cluster, a zone, a host or a VM, with their range, zoom and marks. */
 import { callBehind, callSeldom } from './api.js'
-import { hex } from './canon.js'
 import { chartFigure } from './chart.js'
 import { h } from './dom.js'
 import { byName, duration, memory, moment, quantity } from './format.js'
@@ -80,7 +79,7 @@ export function selectRange(newHours) {
 export const periodQuery = () => (zoomed ? `from=${Math.floor(zoomed.from / 1000)}&until=${Math.ceil(zoomed.until / 1000)}` : `seconds=${hours * 3600}`)
 
 /** @param {string} kind @param {string} name @param {string} period */
-const measurementsPath = (kind, name, period) => `/v1/measurements?${period}&${kind}_hex=${hex(new TextEncoder().encode(name))}`
+const measurementsPath = (kind, name, period) => `/v1/measurements?${period}&${kind}=${encodeURIComponent(name)}`
 
 /** @param {string} kind @param {string} name @param {string} period @returns {Promise<Measurements>} */
 const readMeasurements = (kind, name, period) => callSeldom(measurementsPath(kind, name, period), REFRESH)

@@ -12,6 +12,7 @@
 #include "agent/core/api/ha.h"
 #include "agent/core/api/invitations.h"
 #include "agent/core/api/listing.h"
+#include "agent/core/api/peer_query.h"
 #include "agent/core/api/progress.h"
 #include "agent/core/api/timeline.h"
 #include "agent/core/plan/plan.h"
@@ -165,7 +166,11 @@ void api_relay(struct api *api, struct api_context *c, struct call *call, const 
 {
     Skein__Request request = SKEIN__REQUEST__INIT;
     request.kind_case = SKEIN__REQUEST__KIND_API;
-    request.api = call->call;
+    Skein__ApiCall sent = *call->call;
+    _cleanup_(freep) char *query = sent.query != NULL ? peer_query_write(sent.query) : NULL;
+    sent.encoded_query = sent.query;
+    sent.query = query;
+    request.api = &sent;
     call->stage = CALL_RELAYED;
     call->key = effect_request(c->step, OWNER_API, host, &request);
     snprintf(call->asked, sizeof call->asked, "%s", host);
@@ -528,8 +533,12 @@ void api_call(struct api *api, struct api_context *c, uint64_t token, const Skei
 }
 
 void api_relayed(struct api *api, struct api_context *c, const char *from, uint64_t id,
-                 const Skein__ApiCall *call)
+                 const Skein__ApiCall *received)
 {
+    _cleanup_(freep) char *query = peer_query_read(received);
+    Skein__ApiCall decoded = *received;
+    const Skein__ApiCall *call = &decoded;
+    decoded.query = query;
     struct caller caller = {
         .remote = true,
         .takes_parts = call->takes_parts,

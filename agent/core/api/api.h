@@ -41,6 +41,9 @@ struct api_context {
 /* The shell sets this query on a placement request of a user who may not reserve capacity. */
 #define API_READ_ONLY "read_only=1"
 
+/* The characters, besides letters and digits, that a value in a query has without an escape. */
+#define API_QUERY_LITERALS "!\"#$'()*+,-./:;<=>?@[\\]^_`{|}~"
+
 /* The status for a signed command that is refused before it is proposed or executed. */
 unsigned api_status_of_command(const struct err *err);
 unsigned api_status_of(enum err_code code); /* of HTTP */
@@ -77,6 +80,9 @@ void api_tick(struct api *api, struct api_context *c);
 bool api_waits(const struct api *api); /* a call waits for api_tick or an answer */
 /* Returns true if a path or query is printable ASCII without spaces, and is not too long. */
 bool api_target_is_plain(const char *text);
+
+/* Returns the decoded value of a parameter, or NULL. The caller frees it. */
+char *api_query_text(const char *query, const char *key);
 
 /* The body of POST /v1/roots. */
 struct publication {

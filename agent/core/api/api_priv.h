@@ -157,8 +157,6 @@ bool api_parts_add(struct parts *p, uint64_t id, const Skein__ApiAnswer *given,
 
 /* ---- api/fields.c ---- */
 
-/* The value of key in "a=1&b=2", which the caller frees; NULL: it is absent. */
-char *api_query_text(const char *query, const char *key);
 /* Leaves in an object, or in each object of a list, what the query's "fields" names; all when it
  * has none. *doc may be replaced; it is the caller's in any case. */
 int api_keep_fields(const char *query, json_t **doc, struct err *err);

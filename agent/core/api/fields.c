@@ -17,7 +17,7 @@ char *api_query_text(const char *query, const char *key)
     for (const char *p = query; *p != '\0'; p += *p == '&') {
         size_t part = strcspn(p, "&");
         if (part > len && strncmp(p, key, len) == 0 && p[len] == '=')
-            return xasprintf("%.*s", (int)(part - len - 1), p + len + 1);
+            return url_decode(p + len + 1, part - len - 1);
         p += part;
     }
     return NULL;

@@ -26,29 +26,13 @@ int api_query_number(const char *query, const char *key, int64_t max, int64_t *r
     return 0;
 }
 
-/* A query carries only printable ASCII, so KEY_hex gives any other name in hexadecimal. */
-char *api_query_name(const char *query, const char *key)
-{
-    _cleanup_(freep) char *hex_key = xasprintf("%s_hex", key);
-    char *text = api_query_text(query, hex_key);
-    if (text == NULL)
-        return api_query_text(query, key);
-    size_t n = strlen(text) / 2;
-    for (size_t i = 0; i < n; i++) {
-        const char digits[] = {text[2 * i], text[2 * i + 1], '\0'};
-        text[i] = (char)strtoul(digits, NULL, 16);
-    }
-    text[n] = '\0';
-    return text;
-}
-
 int timeline_filter_read(const char *query, msec now, struct timeline_filter *f, struct err *err)
 {
     int64_t seconds = 0, from = 0, until = TIME_MAX / 1000;
-    f->vm = api_query_name(query, "vm");
-    f->host = api_query_name(query, "host");
-    f->rule = api_query_name(query, "rule");
-    f->user = api_query_name(query, "user");
+    f->vm = api_query_text(query, "vm");
+    f->host = api_query_text(query, "host");
+    f->rule = api_query_text(query, "rule");
+    f->user = api_query_text(query, "user");
     f->limit = LIMIT_DEFAULT;
     if (api_query_number(query, "limit", (int64_t)10 * TIMELINE_MAX, &f->limit, err) < 0 ||
         api_query_number(query, "seconds", INT32_MAX, &seconds, err) < 0 ||

@@ -19,8 +19,6 @@ int timeline_filter_read(const char *query, msec now, struct timeline_filter *fi
                          struct err *err);
 void timeline_filter_done(struct timeline_filter *filter);
 
-/* Returns the value of KEY, or the decoded value of KEY_hex, or NULL. The caller frees it. */
-char *api_query_name(const char *query, const char *key);
 /* Reads a number from 1 to max. Leaves *ret unchanged if the query does not have the key. */
 int api_query_number(const char *query, const char *key, int64_t max, int64_t *ret,
                      struct err *err);

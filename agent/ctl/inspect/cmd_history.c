@@ -75,9 +75,8 @@ static void print_history(const struct cli *cli, const json_t *doc)
 
 static void add_name(struct buf *path, const char *key, const char *name)
 {
-    buf_addf(path, "&%s_hex=", key);
-    for (size_t i = 0; name[i] != '\0' && i < 200; i++)
-        buf_addf(path, "%02x", (unsigned char)name[i]);
+    buf_addf(path, "&%s=", key);
+    buf_add_url_encoded(path, name, "-._");
 }
 
 /* key NULL: the records of all hosts and VMs. */

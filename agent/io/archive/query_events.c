@@ -1,4 +1,5 @@
 /* query_events.c - the timeline, the marks of charts, and the reports of past plans. */
+#include "agent/core/api/api.h"
 #include "agent/core/api/timeline.h"
 #include "agent/io/archive/alarms.h"
 #include "agent/io/archive/queries.h"
@@ -107,8 +108,8 @@ static bool list_migration(void *arg, const struct archive_event *event)
 int archive_query_marks(struct archive *archive, const struct archive_request *request,
                         json_t **ret, struct err *err)
 {
-    _cleanup_(freep) char *host = api_query_name(request->query, "host");
-    _cleanup_(freep) char *vm = api_query_name(request->query, "vm");
+    _cleanup_(freep) char *host = api_query_text(request->query, "host");
+    _cleanup_(freep) char *vm = api_query_text(request->query, "vm");
     struct archive_period period = {0};
     int64_t step = 0;
     if (archive_read_period(request, &period, err) < 0 ||

@@ -1,4 +1,5 @@
 /* query_series.c - measurements over time, for charts, reports and policies. */
+#include "agent/core/api/api.h"
 #include "agent/core/api/timeline.h"
 #include "agent/core/orders/admin.h"
 #include "agent/io/archive/queries.h"
@@ -20,7 +21,7 @@ json_t *archive_time_json(int64_t seconds)
 
 static int read_time(const char *query, const char *key, int64_t *ret, struct err *err)
 {
-    _cleanup_(freep) char *text = api_query_name(query, key);
+    _cleanup_(freep) char *text = api_query_text(query, key);
     msec time = 0;
     if (text == NULL || quantity_parse_count(text, 0, TIME_MAX / 1000, ret))
         return 0;
@@ -79,9 +80,9 @@ static milli host_hours(const struct archive_row *row, enum archive_host_metric 
 /* The caller frees *ret_key. Without a parameter, the subject is the cluster. */
 static int read_subject(const char *query, unsigned *ret_shard, char **ret_key, struct err *err)
 {
-    _cleanup_(freep) char *host = api_query_name(query, "host");
-    _cleanup_(freep) char *vm = api_query_name(query, "vm");
-    _cleanup_(freep) char *zone = api_query_name(query, "zone");
+    _cleanup_(freep) char *host = api_query_text(query, "host");
+    _cleanup_(freep) char *vm = api_query_text(query, "vm");
+    _cleanup_(freep) char *zone = api_query_text(query, "zone");
     if ((host != NULL) + (vm != NULL) + (zone != NULL) > 1)
         return err_set(err, ERR_INVALID, "specify only one of host, vm and zone");
     if (host != NULL && !admin_is_host_name(host))
@@ -213,7 +214,7 @@ static void add_host_to_point(void *arg, int64_t index, const struct archive_row
 int archive_query_points(struct archive *archive, const struct archive_request *request,
                          json_t **ret, struct err *err)
 {
-    _cleanup_(freep) char *host = api_query_name(request->query, "host");
+    _cleanup_(freep) char *host = api_query_text(request->query, "host");
     int64_t hours = 24, now = request->now;
     if (api_query_number(request->query, "hours", HOURS_MAX, &hours, err) < 0)
         return -ERR_INVALID;

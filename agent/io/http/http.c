@@ -4,6 +4,7 @@
 #include <microhttpd.h>
 #include <stdio.h>
 #include <unistd.h>
+#include <unistr.h>
 
 #include "agent/console/assets.h"
 #include "agent/core/api/api.h"
@@ -32,6 +33,7 @@ struct exchange {
     char cookie[HTTP_COOKIE_SIZE], new_cookie[HTTP_COOKIE_SIZE]; /* shown, given; "": none */
     bool open;                                                   /* for everybody */
     struct buf query, body;
+    const char *query_problem; /* why the query is refused, or NULL */
     bool too_large, suspended, answered;
     const char *type; /* of the answer's content; NULL: JSON */
     bool is_gzip;     /* the answer is compressed */
@@ -142,7 +144,17 @@ static enum MHD_Result add_argument(void *arg, enum MHD_ValueKind kind _unused_,
                                     const char *value)
 {
     struct exchange *x = arg;
-    buf_addf(&x->query, "%s%s=%s", x->query.len > 0 ? "&" : "", key, value != NULL ? value : "");
+    /* Ignoring such a filter would return the records of all hosts and VMs. */
+    if (ends_with(key, "_hex"))
+        x->query_problem = "the parameters *_hex no longer exist; use vm, host or user with "
+                           "percent-encoding, or upgrade skein";
+    if (value != NULL && u8_check((const uint8_t *)value, strlen(value)) != NULL)
+        x->query_problem = "a value in the query is not UTF-8 text";
+    if (x->query.len > 0)
+        buf_adds(&x->query, "&");
+    buf_add_url_encoded(&x->query, key, "-._");
+    buf_adds(&x->query, "=");
+    buf_add_url_encoded(&x->query, or_empty(value), API_QUERY_LITERALS);
     return MHD_YES;
 }
 
@@ -390,6 +402,8 @@ static enum MHD_Result handle(void *arg, struct MHD_Connection *connection, cons
             set_too_large(x);
         else if (!api_target_is_plain(x->path))
             set_error(x, MHD_HTTP_BAD_REQUEST, "INVALID", "the path is not plain ASCII");
+        else if (x->query_problem != NULL)
+            set_error(x, MHD_HTTP_BAD_REQUEST, "INVALID", x->query_problem);
         else if (door->http->closing)
             set_error(x, MHD_HTTP_SERVICE_UNAVAILABLE, "UNAVAILABLE", "the agent is stopping");
         else

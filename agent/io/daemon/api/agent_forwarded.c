@@ -1,6 +1,7 @@
 /* agent_forwarded.c - requests that another agent has forwarded because only this host's shell can
  * answer them (agent/core/api/forward.c). They are served like the requests of an HTTP client. */
 #include "agent/core/api/api.h"
+#include "agent/core/api/peer_query.h"
 #include "agent/io/daemon/agent_priv.h"
 #include "agent/io/daemon/archive/agent_archive.h"
 #include "agent/io/daemon/trust/agent_audit.h"
@@ -45,7 +46,10 @@ bool agent_forwarded_frame(struct agent *a, const char *host, const Skein__Frame
     if (a->http == NULL || a->audit == NULL || frame->kind_case != SKEIN__FRAME__KIND_REQUEST ||
         frame->request->kind_case != SKEIN__REQUEST__KIND_API)
         return false;
-    const Skein__ApiCall *request = frame->request->api;
+    _cleanup_(freep) char *query = peer_query_read(frame->request->api);
+    Skein__ApiCall received = *frame->request->api;
+    const Skein__ApiCall *request = &received;
+    received.query = query;
     bool reads_archive = agent_archive_accepts(a, request);
     if (!reads_archive && !api_is_per_host(request))
         return false;

@@ -214,7 +214,7 @@ static void test_get(void **unused _unused_)
     assert_answer(w, "200", "application/json");
     assert_string_equal(w->method, "GET");
     assert_string_equal(w->path, "/v1/plans");
-    assert_string_equal(w->query, "limit=5&state=a b");
+    assert_string_equal(w->query, "limit=5&state=a%20b");
     assert_int_equal(w->body_len, 0);
     world_free(w);
 }
