@@ -256,15 +256,18 @@ static void query_space(void *data)
 }
 
 /* Asks the file system itself if possible, because libvirt's figures are as old as the pool's last
- * refresh. */
+ * refresh. After one mount has timed out, *may_wait is false, so that the waits do not add up. */
 static void pool_space(const struct listed_pool *pool, const struct host_pools *pools,
-                       const struct pool_xml *xml, Skein__Pool *out)
+                       const struct pool_xml *xml, bool *may_wait, Skein__Pool *out)
 {
     struct space_query q = {0};
     snprintf(q.path, sizeof q.path, "%s", xml->path);
     bool is_own_directory = !pools->far && pool_holds_files(xml);
-    if (is_own_directory && !mounts_is_on_hung_fuse(pools->mounts, q.path))
-        mounts_call(pools->mounts, q.path, query_space, &q, sizeof q);
+    bool may_ask = is_own_directory && (*may_wait || !out->shared);
+    if (may_ask && !mounts_is_on_hung_fuse(pools->mounts, q.path)) {
+        bool has_answered = mounts_call(pools->mounts, q.path, query_space, &q, sizeof q);
+        *may_wait = *may_wait && has_answered;
+    }
     if (q.is_known) {
         out->free_mib = (uint64_t)q.fs.f_bavail * q.fs.f_frsize >> 20;
         out->total_mib = (uint64_t)q.fs.f_blocks * q.fs.f_frsize >> 20;
@@ -306,7 +309,7 @@ static void add_fault(Skein__HostCapability *cap, const char *pool, const char *
 }
 
 static void add_pool(const struct listed_pool *pool, Skein__HostCapability *cap,
-                     struct host_pools *pools)
+                     struct host_pools *pools, bool *may_wait)
 {
     static const char *const shared_types[] = {"netfs", "rbd",          "gluster",
                                                "iscsi", "iscsi-direct", NULL};
@@ -326,7 +329,7 @@ static void add_pool(const struct listed_pool *pool, Skein__HostCapability *cap,
     if (p.fault != NULL) /* the space may be that of another file system */
         add_fault(cap, p.xml.name, p.fault);
     else
-        pool_space(pool, pools, &p.xml, out);
+        pool_space(pool, pools, &p.xml, may_wait, out);
     out->has_no_holes = out->no_holes =
         !pools->far && is_mounted && !mounts_punch_holes(pools->mounts, p.xml.path);
 }
@@ -371,8 +374,9 @@ static int read_pools(virConnectPtr conn, Skein__HostCapability *cap, struct hos
         pool_list_read(conn, &list, &ignored);
     else if (pool_list_get(conn, &list, err) < 0)
         return -(int)err->code;
+    bool may_wait = true;
     for (size_t i = 0; i < list.n; i++)
-        add_pool(&list.items[i], cap, pools);
+        add_pool(&list.items[i], cap, pools, &may_wait);
     if (!pools->far && !list.is_stale)
         add_lost_pools(&list, cap);
     return 0;
