@@ -25,7 +25,7 @@
       "/var/lib/skein/agent/consensus.db* there while the agent is stopped")                       \
     X(HOST_SILENT, "warning", "a host is unreachable",                                             \
       "check that @ is running; if it is, then on @, run: systemctl status skein-agent; if the "   \
-      "host is intentionally off, run: skein host maintenance @")                                  \
+      "host is intentionally off, run: skein host maintenance --force @")                          \
     X(HOST_LOST, "error", "a host with protected VMs is lost",                                     \
       "check that @ is powered off, then run: skein ha confirm @")                                 \
     X(VMS_DOWN, "error", "VMs stopped without a shutdown and are not running",                     \
@@ -251,7 +251,7 @@
       "switch the hosts on, then run: skein cluster start")                                        \
     X(START_WAITS, "error", "a cluster start waits for a host",                                    \
       "switch on @, and check its agent and libvirt; if it stays off, run: skein host "            \
-      "maintenance @")                                                                             \
+      "maintenance --force @")                                                                     \
     X(STATE_LOST, "error", "the cluster has lost its state",                                       \
       "restore a backup, such as one in /var/lib/skein-backups on a voter: skein cluster restore " \
       "FILE; without a backup, run: skein cluster restore --empty")                                \
