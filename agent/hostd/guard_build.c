@@ -125,6 +125,16 @@ int guard_build_transfer(struct check *c, struct err *err _unused_)
     return 0;
 }
 
+int guard_build_take_proof(struct check *c, struct err *err)
+{
+    c->job->proof = TAKE_PTR(c->asked->proof);
+    if (c->job->proof == NULL)
+        return err_set(err, ERR_INVALID, "the job lacks the destination's proof");
+    if (c->job->proof->stage != SKEIN__COPY_STAGE__COPY_ARRIVED)
+        return 0;
+    return guard_require_defined_on_peer(c, err);
+}
+
 /* ---- the destination of a migration ---- */
 
 int guard_build_admit(struct check *c, struct err *err _unused_)

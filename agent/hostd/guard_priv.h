@@ -49,6 +49,7 @@ int guard_build_store_gate(struct check *c, struct err *err);
 int guard_build_tell(struct check *c, struct err *err);
 int guard_build_tidy(struct check *c, struct err *err);
 int guard_build_transfer(struct check *c, struct err *err);
+int guard_build_take_proof(struct check *c, struct err *err);
 int guard_build_tune(struct check *c, struct err *err);
 int guard_build_wake(struct check *c, struct err *err);
 int guard_require_defined_on_peer(struct check *c, struct err *err);

@@ -44,6 +44,7 @@ take_sources(skein_hostd_shared skein_planner_core
 )
 
 take_sources(skein_hostd_shared skein_agent_core
+    agent/core/base/approved_files.c
     agent/core/base/baseline.c
     agent/core/base/disk_key.c
     agent/core/base/handover.c
@@ -156,6 +157,8 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/host/sensors/rapl.c
     agent/io/host/sensors/sensors.c
     agent/io/host/sensors/throttle.c
+    agent/io/host/storage/checksum.c
+    agent/io/host/storage/copy_proof.c
     agent/io/host/storage/device.c
     agent/io/host/storage/digest.c
     agent/io/host/storage/file_attributes.c
@@ -168,6 +171,7 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/host/storage/sanlock.c
     agent/io/host/storage/served_health.c
     agent/io/host/storage/served_storage.c
+    agent/io/host/storage/truncation.c
     agent/io/host/qemu_process.c
     agent/io/host/swtpm.c
     agent/io/host/unapplied_edits.c
@@ -247,9 +251,9 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/storage/arrival.c
     agent/io/libvirt/storage/device.c
     agent/io/libvirt/storage/disk.c
-    agent/io/libvirt/storage/disks_confirm.c
     agent/io/libvirt/storage/disks_copy.c
     agent/io/libvirt/storage/disks_describe.c
+    agent/io/libvirt/storage/disks_proof.c
     agent/io/libvirt/storage/disks_send.c
     agent/io/libvirt/storage/kept_disks.c
     agent/io/libvirt/storage/leftovers.c

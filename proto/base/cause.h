@@ -13,6 +13,7 @@
 #define CAUSE_TWO_COPIES "two-copies"
 #define CAUSE_HOST_AWAY "host-away"
 #define CAUSE_LOST_IMAGE "lost-image"
+#define CAUSE_DAMAGED_COPY "damaged-copy"
 #define CAUSE_NO_POWER_DRIVER "no-power-driver"
 /* The host is up, but every wake command failed, or none is known to have powered it on. */
 #define CAUSE_WAKE_COMMAND_FAILED "wake-command-failed"

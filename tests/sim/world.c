@@ -728,8 +728,10 @@ static void carry_out(struct sim *s, struct sim_host *h, const struct hv_job *jo
     case HV_DISK_TIDY:
         disks_call(s, h, job, r);
         break;
-    case HV_BASELINE:  /* its hypervisors do not say */
-    case HV_TRANSFER:  /* its VMs have no such state */
+    case HV_BASELINE: /* its hypervisors do not say */
+    case HV_TRANSFER: /* its VMs have no such state */
+    case HV_PROVE:    /* its hosts have no files */
+    case HV_TAKE_PROOF:
     case HV_HANDOVER:  /* it has no storage settings */
     case HV_AUTOSTART: /* its VMs do not */
     case HV_TUNE:

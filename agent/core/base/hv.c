@@ -10,10 +10,12 @@ struct hv_job hv_job_take(struct hv_job *job)
     struct hv_job taken = *job;
     job->vm = NULL;
     job->definition = NULL;
+    job->files = NULL;
     job->questions = NULL;
     job->call = NULL;
     job->fence = NULL;
     job->facts = NULL;
+    job->proof = NULL;
     job->sought = NULL;
     job->bmc_turns = NULL;
     job->sensors = NULL;
@@ -35,11 +37,13 @@ void hv_job_done(struct hv_job *job)
 {
     skein__vm_detail__free_unpacked(TAKE_PTR(job->vm), NULL);
     free(TAKE_PTR(job->definition));
+    free(TAKE_PTR(job->files));
     free(TAKE_PTR(job->questions));
     free(TAKE_PTR(job->call));
     free(TAKE_PTR(job->fence));
     free(TAKE_PTR(job->address_seal));
     skein__manager_facts__free_unpacked(TAKE_PTR(job->facts), NULL);
+    skein__copy_proof__free_unpacked(TAKE_PTR(job->proof), NULL);
     skein__sought__free_unpacked(TAKE_PTR(job->sought), NULL);
     skein__bmc_turns__free_unpacked(TAKE_PTR(job->bmc_turns), NULL);
     skein__sensor_settings__free_unpacked(TAKE_PTR(job->sensors), NULL);
@@ -57,4 +61,5 @@ void hv_result_done(struct hv_result *result)
     baseline_done(&result->baseline);
     skein__vm_definition__free_unpacked(TAKE_PTR(result->definition), NULL);
     skein__manager_facts__free_unpacked(TAKE_PTR(result->facts), NULL);
+    skein__copy_proof__free_unpacked(TAKE_PTR(result->proof), NULL);
 }

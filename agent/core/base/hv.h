@@ -92,7 +92,10 @@ enum hv_kind {
                    * from: libvirt does not carry that over. Refuses unless it is active here */
     HV_TRANSFER,  /* source: finish the transfer of the VM's state that HV_MIGRATE began: deliver it
                    * to move.to if move.arrived, otherwise restore it here. Blocks until done */
-    HV_SHUTDOWN,  /* source: ask the guest to shut down. OK: it was asked */
+    HV_PROVE,     /* destination: are the VM's disk copies intact at move.copy_stage? -> proof */
+    HV_TAKE_PROOF, /* source: here is that proof. It lets HV_MIGRATE go on, or decides about the
+                    * originals after the arrival */
+    HV_SHUTDOWN,   /* source: ask the guest to shut down. OK: it was asked */
     HV_SUSPEND,  /* source: save the VM's memory to disk, and stop it: it goes on from there when it
                   * is started. Blocks until done */
     HV_DESCRIBE, /* before a start: the VM of the job's definition, or else the VM that is defined
@@ -178,7 +181,8 @@ struct hv_move {
     bool console_password; /* START, with a definition: give the console a random password */
     enum hv_forget forget; /* FORGET */
     bool arrived;          /* TRANSFER: the VM is at the destination */
-    bool confirms;         /* LOOK_REMOTE: a check by skein-hostd; `to` must be another host */
+    Skein__CopyStage copy_stage; /* PROVE */
+    bool confirms;              /* LOOK_REMOTE: a check by skein-hostd; `to` must be another host */
     bool synchronous_writes;    /* MIGRATE, DISK_COPY: the guest's writes wait for the copy */
     bool loses_writes;          /* MIGRATE, DISK_COPY: QEMU has the defect mirror-writes */
     uint32_t bandwidth_mib_s;   /* its share now, within how's; 0: no limit */
@@ -187,6 +191,7 @@ struct hv_move {
     char sources[HV_NAME_MAX];  /* OPEN, CLOSE: addresses, separated by blanks */
     char copy[HV_NAME_MAX];     /* DISK: the new file's name in how.pool; nobody else gives it */
     char left[HV_PATH_MAX];     /* DISK_TIDY */
+    const char *files;          /* MIGRATE, DISK_COPY: hv_job.files; set only during the call */
     msec released; /* DISK_TIDY: left is the disk that a move to another site has kept since this
                     * time, a user has released it, and the VM runs on the host `to` */
 };
@@ -222,6 +227,7 @@ struct hv_seen {
     msec job_ms;           /* for so long, in real time; 0: not known */
     char job_name[16];     /* "backup", "dump" and so on; "": the job is a migration */
     bool transfer_pending; /* HV_TRANSFER is needed; also if the VM is not present */
+    bool awaits_proof;     /* HV_TAKE_PROOF is needed if the VM has arrived */
     char reason[64];       /* the hypervisor's reason for the state, "migrated" and the like */
 };
 
@@ -238,7 +244,9 @@ struct hv_progress {
     uint64_t total_mib, remaining_mib, transferred_mib, elapsed_ms;
     uint64_t tls_records; /* sent so far, if one connection carries the memory; 0: unknown */
     uint32_t dirty_milli_mib_s, bandwidth_milli_mib_s, iteration;
-    uint32_t throttle_percent; /* of the guest's processor time that auto-converge takes away */
+    uint32_t throttle_percent;   /* of the guest's processor time that auto-converge takes away */
+    Skein__CopyStage copy_stage; /* of which the migration needs a proof */
+    uint64_t checked_bytes;      /* of the originals, read for that proof */
 };
 
 struct hv_stats {
@@ -271,10 +279,12 @@ struct hv_job {
     char mac[HV_MAC_SIZE]; /* WAKE; "": not known */
     Skein__VmDetail *vm;   /* ADMIT: what will arrive; owned by the job */
     char *definition;      /* DESCRIBE, START: domain XML or NULL; owned by the job */
+    char *files;           /* MIGRATE, DISK_COPY: see approved_files.h; owned by the job */
     char *questions;       /* ASK: as hook_questions makes them; owned by the job */
     struct manager_call *call;  /* MANAGER; likewise */
     struct fence_call *fence;   /* FENCE; likewise */
     Skein__ManagerFacts *facts; /* TELL; likewise */
+    Skein__CopyProof *proof;    /* TAKE_PROOF; likewise */
     Skein__Sought *sought;      /* OBSERVE: files to look for, or NULL; likewise */
     /* OBSERVE: replaces the sensor settings, unless it is NULL; owned by the job */
     Skein__SensorSettings *sensors;
@@ -304,6 +314,7 @@ struct hv_result {
     Skein__ManagerFacts *facts;      /* MANAGER; owned */
     struct manager_progress carried; /* MANAGER */
     Skein__VmDefinition *definition; /* DEFINITION: xml and console_password; owned */
+    Skein__CopyProof *proof;         /* PROVE; owned; NULL: this hypervisor gives none */
     const char *obstacle;            /* DEFINITION: static (ha/protection.h); NULL: none */
     char *address_seal;              /* ADMIT: see tls/signed/seal.h; owned; NULL: none */
 };

@@ -1,6 +1,7 @@
 /* revisit.c - ends the actions that needed an operator, once their outcome is known. */
 #include <stdio.h>
 
+#include "agent/core/base/copy_verdict.h"
 #include "agent/core/driving/driver.h"
 #include "agent/core/driving/facts.h"
 #include "agent/core/fleet/reports.h"
@@ -148,7 +149,7 @@ static bool end_if_deletion_is_confirmed(const struct drive *v)
 static bool end_if_lost_image_is_accepted(const struct drive *v)
 {
     const char *user = find_late_canceller(v->p);
-    if (user == NULL || !text_is(v->i->report->cause, CAUSE_LOST_IMAGE))
+    if (user == NULL || !copy_verdict_is_loss(v->i->report->cause))
         return false;
     _cleanup_(freep) char *why = xasprintf("%s has acknowledged the lost disk image", user);
     driver_found(v, SKEIN__ACTION_STATE__ACTION_CANCELLED, ERR_CANCELLED, why,
@@ -224,6 +225,8 @@ void driver_revisit(struct driver *driver, struct step *s, const struct view *vi
             end_if_deleted(&v) || end_if_deletion_is_confirmed(&v) ||
             fail_if_shut_off_on_source(&v) || skip_if_migrated_by_another_plan(&v) ||
             end_if_forgotten(&v) || end_if_lost_image_is_accepted(&v))
+            continue;
+        if (copy_verdict_is_loss(item->report->cause)) /* the VM may run without its data */
             continue;
         const char *host = runs_at_last(driver, s, view, state, item);
         if (host == NULL)

@@ -140,6 +140,17 @@ static int check_disks(const struct view *view, const struct plan_move *m, struc
     return disk_check_move(&move, to->capability, to->vms, to->n_vms, err);
 }
 
+static int check_approved_files(const struct view *view, const struct plan_move *m, struct err *err)
+{
+    const struct disk_move move = {view_vm_on(view, m->from, m->uuid), &m->how, m->to, m->map};
+    if (m->type != PLAN_MIGRATE && m->type != PLAN_COPY_STORAGE)
+        return 0;
+    /* The source checks a VM whose disks are not known yet, and a manager copies disks itself. */
+    if (move.vm == NULL || move.vm->pending || move.vm->carried)
+        return 0;
+    return disk_check_approved(&move, m->files, err);
+}
+
 static void note_temporary(void *arg, const char *code, const char *message,
                            const char *remedy _unused_)
 {
@@ -316,6 +327,13 @@ bool driver_validate(const struct drive *v)
         return false;
     if (verdicts_is_fallback(v->p->body, m) && !is_fallback_still_needed(v))
         return false;
+    /* Waiting would not help, and a policy can plan again at once. */
+    if (!plan_item_live(v->i) && !driver_action_busy(v) &&
+        check_approved_files(v->view, m, &why) < 0) {
+        driver_found_cause(v, SKEIN__ACTION_STATE__ACTION_CANCELLED, why.code, why.cause, why.msg,
+                           "");
+        return false;
+    }
     if (m->type != PLAN_MIGRATE && m->type != PLAN_STANDBY) {
         v->run->invalid.code = ERR_OK;
         return true;
@@ -362,7 +380,8 @@ json_t *driver_objections(const struct driver *driver, const struct step *s,
         struct err disks;
         if (verdicts[i].verdict == RECHECK_REFUSED)
             json_array_append_new(list, json_string(verdicts[i].message));
-        else if (check_disks(view, &p->body->moves[i], &disks) < 0)
+        else if (check_disks(view, &p->body->moves[i], &disks) < 0 ||
+                 check_approved_files(view, &p->body->moves[i], &disks) < 0)
             json_array_append_new(list, json_string(disks.msg));
     }
     return list;

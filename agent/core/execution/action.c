@@ -29,7 +29,7 @@ static const unsigned allowed[EXEC_STATE_COUNT] = {
     [EXEC_RUNNING] = TO(SETTLE),
     [EXEC_ADOPTED] = TO(SETTLE),
     [EXEC_SETTLE] = TO(ADOPTED) | TO(TIDY) | TO(DONE) | TO(UNDONE) | TO(NEEDS_OPERATOR),
-    [EXEC_TIDY] = TO(DONE) | TO(UNDONE),
+    [EXEC_TIDY] = TO(DONE) | TO(UNDONE) | TO(NEEDS_OPERATOR),
     [EXEC_DONE] = 0,
     [EXEC_UNDONE] = 0,
     [EXEC_NEEDS_OPERATOR] = TO(DONE) | TO(UNDONE),
@@ -179,6 +179,8 @@ uint64_t action_job(struct action *a, struct step *s, enum hv_kind kind)
         job.definition = xstrdup(a->definition);
     if (kind == HV_MIGRATE)
         job.address_seal = copy_or_null(a->address_seal);
+    if (kind == HV_MIGRATE || kind == HV_DISK_COPY)
+        job.files = copy_or_null(a->files);
     if (!is_query(kind))
         job.action = action_get_plan_and_permit(a);
     return effect_job(s, OWNER_EXEC, &job);
@@ -201,6 +203,7 @@ void action_free(struct action *a)
     skein__journal_record__free_unpacked(a->record, NULL);
     confirm_free(a->confirm);
     free(a->asker);
+    free(a->files);
     free(a->definition);
     free(a->address_seal);
     skein__host_signed__free_unpacked(a->restart.definition, NULL);
@@ -533,6 +536,14 @@ void action_needs_operator_for(struct action *a, struct step *s, const char *cau
                   first[0] != '\0' ? "; the first error was: " : "", first);
     action_end(a, s, EXEC_NEEDS_OPERATOR, SKEIN__JOURNAL_STATE__JOURNAL_NEEDS_OPERATOR, &err,
                "needs operator");
+}
+
+void action_await_acknowledgement(struct action *a, struct step *s)
+{
+    if (a->is_closed_by_leader)
+        action_resolved(a, s, false, "the loss has been acknowledged");
+    else /* only the answer to a report says whether it is closed */
+        CODEC_SET(a->record, reported, 0);
 }
 
 void action_resolved(struct action *a, struct step *s, bool done, const char *now)

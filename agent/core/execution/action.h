@@ -97,6 +97,19 @@ struct state_transfer {
     struct err err;    /* of the last attempt */
 };
 
+/* The destination's proof of its disk copies (execution/proof.c). */
+struct copy_proof {
+    uint64_t request;       /* 0: none is open */
+    Skein__CopyStage stage; /* of the latest request */
+    msec asked_mono;
+    uint64_t checked_here, checked_there; /* bytes that each host has read */
+    uint64_t job;    /* the HV_TAKE_PROOF after the arrival; 0: none is running */
+    bool is_awaited; /* the VM has arrived, and the originals are not decided */
+    bool is_taken;   /* they are decided */
+    bool is_missing; /* ... and stay, because the destination gives no proof */
+    struct err err;  /* why the last attempt failed */
+};
+
 /* Of a start that a recovery plan orders (execution/restart.c). */
 struct restart {
     bool in_place;        /* this host ran the VM last, and uses its own definition if it has one */
@@ -134,6 +147,7 @@ struct action {
     struct hv_move move;       /* without the address */
     char *address_seal;        /* owned; from the destination's reservation; NULL: none */
     msec estimate_ms;
+    char *files; /* owned; see base/approved_files.h */
     bool ejects;
 
     /* before the start */
@@ -176,6 +190,7 @@ struct action {
     struct convergence ladder;
     struct carry carry;
     struct state_transfer transfer;
+    struct copy_proof proof;
     struct guest_check guest;
 
     /* observing both sides */
@@ -277,6 +292,8 @@ void action_needs_operator_for(struct action *a, struct step *s, const char *cau
 /* After NEEDS_OPERATOR: somebody has put it right, or it did by itself. done: as it was meant to
  * end; now: how it is. Told like any end. */
 void action_resolved(struct action *a, struct step *s, bool done, const char *now);
+/* After NEEDS_OPERATOR for a loss that nothing repairs: fails once a user has closed the action. */
+void action_await_acknowledgement(struct action *a, struct step *s);
 void action_forget_baseline(Skein__JournalRecord *r); /* what its VM was like before it moved */
 void action_answer_start(struct action *a, struct step *s, const struct err *err);
 void action_answer(struct step *s, const char *to, uint64_t id, Skein__ActionReport *report);
@@ -381,6 +398,9 @@ void restart_end_claim(const struct exec *e, struct action *a);
 
 extern const struct action_way vm_way;   /* execution/vm.c: shutdown and suspend */
 extern const struct action_way disk_way; /* execution/disk.c: copy-storage */
+
+/* execution/time_limit.c: the job has advanced, so it may run for longer. */
+void time_limit_extend(struct action *a, const struct step *s);
 
 /* execution/carry.c */
 bool carry_is(const struct action *a);

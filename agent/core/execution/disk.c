@@ -8,6 +8,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "agent/core/base/copy_verdict.h"
 #include "agent/core/execution/action.h"
 #include "agent/core/state/disk_moves.h"
 #include "proto/codec.h"
@@ -120,7 +121,9 @@ static void tidied(struct action *a, struct step *s, const struct err *err)
 {
     _cleanup_(freep) char *kept =
         err->code != ERR_OK ? xasprintf("a disk file was not deleted: %s", err->msg) : xstrdup("");
-    if (err->code != ERR_UNAVAILABLE && err->code != ERR_TIMEOUT)
+    if (copy_verdict_is_loss(err->cause))
+        action_needs_operator_for(a, s, err->cause, err->msg);
+    else if (err->code != ERR_UNAVAILABLE && err->code != ERR_TIMEOUT)
         finish(a, s, kept);
     else
         a->retry_mono = s->now.mono + EXEC_RETRY;
@@ -214,7 +217,9 @@ static void seen_again(struct action *a, struct step *s, enum hv_disk_place plac
     _cleanup_(freep) char *uses =
         xasprintf("the VM uses the copy; its old file may still exist: %s",
                   a->record->n_before > 0 ? a->record->before[0] : "?");
-    if (place == HV_DISK_NEW)
+    if (copy_verdict_is_loss(a->record->cause))
+        action_await_acknowledgement(a, s);
+    else if (place == HV_DISK_NEW)
         action_resolved(a, s, true, uses);
     else if (place == HV_DISK_OLD)
         action_resolved(a, s, false, "the disk is at its old location");

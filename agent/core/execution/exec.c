@@ -5,6 +5,7 @@
 
 #include "agent/core/execution/action.h"
 #include "agent/core/execution/guest_check.h"
+#include "agent/core/execution/proof.h"
 #include "agent/core/model/concurrency.h"
 #include "agent/core/plan/cache.h"
 #include "agent/core/state/state.h"
@@ -89,6 +90,7 @@ static void take_parameters(struct action *a, const struct plan_move *m)
     a->move.bandwidth_mib_s = m->how.bandwidth_mib_s;
     a->estimate_ms = m->slow_estimate_ms;
     a->move.autostart = m->autostart;
+    a->files = copy_or_null(m->files);
     a->ejects = m->ejects;
     a->move.restarts = m->definition_digest != NULL;
     a->restart.in_place = plan_move_restarts_in_place(m);
@@ -502,7 +504,8 @@ void exec_hv(struct exec *e, struct step *s, const struct hv_result *result)
         restart_keep_vm_defined_if_started(e, a, s, result);
         bool known = a->way != NULL ? a->way->hv(e, a, s, result)
                                     : settle_hv(a, s, result) || transfer_hv(a, s, result) ||
-                                          guest_check_hv(a, s, result) || move_hv(e, a, s, result);
+                                          proof_hv(a, s, result) || guest_check_hv(a, s, result) ||
+                                          move_hv(e, a, s, result);
         if (known && i < e->n && e->actions[i] == a) /* handling the result may free the action */
             hurry(e, a, s);
         if (known)
@@ -540,8 +543,9 @@ void exec_reply(struct exec *e, struct step *s, const char *from, const Skein__R
             hurry(e, a, s);
             return;
         }
-        if (report_reply(a, s, from, reply) || power_reply(e, a, s, from, reply) ||
-            carry_reply(e, a, s, from, reply) || start_reply(e, a, s, from, reply))
+        if (report_reply(a, s, from, reply) || proof_reply(a, s, from, reply) ||
+            power_reply(e, a, s, from, reply) || carry_reply(e, a, s, from, reply) ||
+            start_reply(e, a, s, from, reply))
             return;
         if (a->state == EXEC_RESERVE && a->request != 0 && a->request == reply->id &&
             strcmp(from, a->record->to) == 0) {

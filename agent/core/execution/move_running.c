@@ -1,5 +1,6 @@
 #include "agent/core/execution/move_running.h"
 
+#include "agent/core/execution/proof.h"
 #include "agent/core/execution/rekey_guard.h"
 #include "proto/base/cause.h"
 
@@ -212,12 +213,14 @@ void move_tick_running(struct exec *e, struct action *a, struct step *s)
         action_job(a, s, HV_TUNE);
     guard_between_samples(e, a, s);
     transfer_renew_reservation(a, s);
+    proof_watch(a, s);
     tick_running(a, s);
 }
 
 void move_tick_adopted(const struct exec *e, struct action *a, struct step *s)
 {
     guard_between_samples(e, a, s);
+    proof_watch(a, s);
     tick_adopted(a, s);
 }
 
@@ -239,6 +242,8 @@ bool move_running_hv(struct exec *e, struct action *a, struct step *s,
             if (guard_key_update(e, a, s, 0))
                 climb(a, s);
             convergence_phase(&a->ladder, phase, sizeof phase);
+            if (a->progress.copy_stage == COPY_STAGE(WRITTEN))
+                snprintf(phase, sizeof phase, "verifying the copies");
             action_progress(e, a, s, phase);
         }
     } else if (a->abort_job != 0 && a->abort_job == result->job) {

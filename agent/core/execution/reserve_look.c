@@ -23,6 +23,7 @@ static void look_job(struct step *s, struct look *l, enum hv_kind kind)
 {
     struct hv_job job = {.kind = kind};
     snprintf(job.move.uuid, sizeof job.move.uuid, "%s", l->question->uuid);
+    job.move.copy_stage = l->question->copy_stage;
     if (kind == HV_BASELINE)
         baseline_answers(l->question->before, l->question->n_before, job.move.how.answers,
                          sizeof job.move.how.answers);
@@ -72,7 +73,7 @@ void reserve_look(struct reserve *r, struct step *s, const char *from, uint64_t 
                        .journal = journal_of(r, q, journal),
                        .deadline_mono = s->now.mono + RESERVE_JOB_PATIENCE};
     snprintf(l->from, sizeof l->from, "%s", from);
-    look_job(s, l, HV_LOOK);
+    look_job(s, l, q->has_copy_stage ? HV_PROVE : HV_LOOK);
 }
 
 static bool has_lost_image(const struct baseline *b)
@@ -114,6 +115,16 @@ static void answer_seen(struct step *s, const struct look *l, const struct hv_se
     buf_done(&wrong);
 }
 
+static void answer_proof(struct step *s, const struct look *l, Skein__CopyProof *proof)
+{
+    Skein__VmSeen seen = SKEIN__VM_SEEN__INIT;
+    Skein__Reply reply = SKEIN__REPLY__INIT;
+    seen.proof = proof;
+    reply.kind_case = SKEIN__REPLY__KIND_SEEN;
+    reply.seen = &seen;
+    effect_reply(s, l->from, l->request, &reply, NULL);
+}
+
 /* What runs here to stay is compared with what it was. */
 static bool can_compare(const struct look *l, const struct hv_seen *seen)
 {
@@ -129,6 +140,8 @@ static bool look_result(struct step *s, struct look *l, const struct hv_result *
         answer_seen(s, l, &l->seen, result->err.code == ERR_OK ? &result->baseline : NULL);
     } else if (result->err.code != ERR_OK) {
         effect_reply(s, l->from, l->request, NULL, &result->err);
+    } else if (result->kind == HV_PROVE) {
+        answer_proof(s, l, result->proof);
     } else if (can_compare(l, &result->seen)) {
         l->seen = result->seen;
         l->comparing = true;

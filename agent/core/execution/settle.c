@@ -3,6 +3,7 @@
  */
 #include "agent/core/base/lost_image.h"
 #include "agent/core/execution/guest_check.h"
+#include "agent/core/execution/proof.h"
 #include "agent/core/execution/settle_priv.h"
 
 #define FIRST_TIME_PATIENCE                                                                        \
@@ -36,6 +37,27 @@ static void stayed(struct action *a, struct step *s)
     action_undone(a, s, &err);
 }
 
+/* Returns the cause if an image on the destination lacks the VM's data, or else NULL. */
+static const char *find_loss(const struct action *a)
+{
+    if (text_is(a->record->cause, CAUSE_DAMAGED_COPY) ||
+        text_is(a->outcome.cause, CAUSE_DAMAGED_COPY))
+        return CAUSE_DAMAGED_COPY;
+    if (copy_verdict_is_loss(a->record->cause) || copy_verdict_is_loss(a->outcome.cause))
+        return CAUSE_LOST_IMAGE;
+    return text_is(a->wrong, LOST_IMAGE_REASON) ? CAUSE_LOST_IMAGE : NULL;
+}
+
+static void report_loss(struct action *a, struct step *s, const char *cause)
+{
+    const char *why = "the VM was migrated, but " LOST_IMAGE_REASON
+                      " on the destination; do not shut the VM down";
+    if (a->move.how.mode == MIGRATE_OFFLINE || text_is(cause, CAUSE_DAMAGED_COPY))
+        why = "the VM was migrated, but a disk copy lacks its data; restore that disk from the "
+              "original (skein leftovers)";
+    action_needs_operator_for(a, s, cause, why);
+}
+
 static void moved(struct action *a, struct step *s)
 {
     if (!a->finished || !a->transfer.pending)
@@ -43,10 +65,8 @@ static void moved(struct action *a, struct step *s)
     a->finished = true;
     if (!transfer_is_finished(a, s, true))
         return;
-    if (text_is(a->wrong, LOST_IMAGE_REASON) || text_is(a->outcome.cause, CAUSE_LOST_IMAGE)) {
-        action_needs_operator_for(a, s, CAUSE_LOST_IMAGE,
-                                  "the VM was migrated, but " LOST_IMAGE_REASON
-                                  " on the destination; do not shut the VM down");
+    if (find_loss(a) != NULL) {
+        report_loss(a, s, find_loss(a));
         return;
     }
     if (a->wrong[0] != '\0') { /* what is left here is left: it may say what it was */
@@ -65,6 +85,9 @@ static void moved(struct action *a, struct step *s)
     if (carry_is(a) && !a->carry.ended && a->carry.heard_mono != 0)
         err_set(&note, ERR_UNKNOWN,
                 "the VM's manager has not confirmed the migration; check its records");
+    else if (a->proof.is_missing)
+        err_set(&note, ERR_UNKNOWN, "the original disks stay, because %s has not proven its copies",
+                a->record->to);
     else if (a->outcome.code != ERR_OK)
         err_set(&note, ERR_UNKNOWN, "the VM was migrated despite an error: %s", a->outcome.msg);
     else if (!settle_vm_is_live(a, &a->there.seen))
@@ -469,7 +492,9 @@ static void give_up(struct action *a, struct step *s)
     settle_keep_evidence(a);
     if (!action_has_started(a))
         elsewhere(a, s, false);
-    else if (a->transfer.pending)
+    else if (a->finished && find_loss(a) != NULL)
+        report_loss(a, s, find_loss(a));
+    else if (a->transfer.pending || a->proof.is_awaited)
         transfer_give_up(a, s);
     else if (a->finished)
         action_done(a, s, "the VM was migrated, but the source was not cleaned up");
@@ -490,7 +515,8 @@ void settle_tick(struct action *a, struct step *s)
         conclude(a, s);
     else if (!a->round && s->now.mono >= a->next_round_mono)
         settle_begin_round(a, s);
-    if (a->state == EXEC_SETTLE && s->now.mono >= a->deadline_mono && a->transfer.job == 0)
+    bool has_job = a->transfer.job != 0 || a->proof.job != 0;
+    if (a->state == EXEC_SETTLE && s->now.mono >= a->deadline_mono && !has_job)
         give_up(a, s);
 }
 
@@ -506,12 +532,14 @@ static bool is_on(const struct action *a, const struct glance *g, const struct h
            (g->seen.persistent || !a->record->persistent) && compared;
 }
 
-/* A destination that cannot examine the images reports nothing wrong, which proves nothing. */
-static bool may_run_on_lost_image(const struct action *a)
+/* Only the QEMU that the migration has started holds the data of a deleted image. After a later
+ * start, an intact image is another file. */
+static bool has_saved_lost_image(const struct action *a)
 {
-    if (!text_is(a->record->cause, CAUSE_LOST_IMAGE))
+    if (!text_is(a->record->cause, CAUSE_LOST_IMAGE) || !a->there.told)
         return false;
-    return !a->there.told || !starts_with(a->changed, LOST_IMAGE_REPAIRED);
+    return text_is(a->there.seen.reason, HV_REASON_MIGRATED) &&
+           starts_with(a->changed, LOST_IMAGE_REPAIRED);
 }
 
 /* The destination may be in standby or gone for good. The VM has to be able to leave this host all
@@ -550,8 +578,11 @@ void settle_watch(struct action *a, struct step *s)
     }
     bool known = a->here.known && !here->job && !there->job;
     bool moved = known && is_on(a, &a->there, here) && settle_has_kept_definition(a);
-    if (moved && may_run_on_lost_image(a))
+    if (moved && copy_verdict_is_loss(a->record->cause) && !has_saved_lost_image(a)) {
+        if (transfer_is_finished(a, s, true))
+            action_await_acknowledgement(a, s);
         return;
+    }
     bool idle = known && !a->migrating && !carry_is_pending(a, s);
     if (!moved && !(idle && is_on(a, &a->here, there) && has_its_disks(a, s)))
         return;

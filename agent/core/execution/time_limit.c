@@ -72,7 +72,13 @@ void time_limit_follow_progress(const struct exec *e, struct action *a, const st
         extends = may_still_be_zeroing(e, a, s);
         break;
     }
-    if (extends && a->outcome.code == ERR_OK) /* an abort is never taken back */
+    if (extends)
+        time_limit_extend(a, s);
+}
+
+void time_limit_extend(struct action *a, const struct step *s)
+{
+    if (a->outcome.code == ERR_OK) /* an abort is never taken back */
         set_limit(a, MAX(a->run_until_mono, sat_add(s->now.mono, s->conf->action_timeout)));
 }
 

@@ -2,7 +2,7 @@
  * that belongs with the VM, such as checkpoints or snapshot metadata
  * (agent/io/libvirt/migration/transfer.c). The hypervisor keeps that fact durably and reports it
  * with every look, so it needs no journal. */
-#include "agent/core/execution/action.h"
+#include "agent/core/execution/proof.h"
 
 #define RENEWAL_PERIOD 10000 /* ms; well below the lifetime of a reservation */
 
@@ -19,6 +19,15 @@ void transfer_renew_reservation(struct action *a, struct step *s)
 void transfer_give_up(struct action *a, struct step *s)
 {
     const struct err *err = &a->transfer.err;
+    if (a->proof.is_awaited) {
+        _cleanup_(freep) char *why =
+            xasprintf("the VM was migrated, but %s has not proven that the disk copies are intact; "
+                      "%s keeps the originals and keeps asking%s%s",
+                      a->record->to, a->record->from, a->proof.err.code != ERR_OK ? ": " : "",
+                      a->proof.err.msg);
+        action_needs_operator(a, s, why);
+        return;
+    }
     _cleanup_(freep) char *why =
         xasprintf("the snapshots, checkpoints or saved state of %s have not been transferred to "
                   "the VM's host yet; the agent on %s keeps trying: %s",
@@ -30,19 +39,15 @@ void transfer_give_up(struct action *a, struct step *s)
 bool transfer_is_finished(struct action *a, struct step *s, bool arrived)
 {
     struct state_transfer *t = &a->transfer;
+    /* The proof comes first, because registering a saved state writes to the disks. */
+    if (arrived && !proof_is_finished(a, s))
+        return false;
     if (!t->pending && t->job == 0)
         return true;
     if (t->job != 0 && a->state == EXEC_SETTLE && a->move.how.mode == MIGRATE_OFFLINE)
         move_poll_progress(a, s); /* the reports keep the leader waiting */
     if (t->job != 0 || a->migrating || s->now.mono < t->retry_mono)
         return false;
-    /* The transfer deletes the originals. Only an answer from the destination's agent proves that
-     * the copies are on its disks, because libvirt does not sync an upload. */
-    if (arrived && migration_is_verbatim_copy(&a->move.how) && !a->there.told) {
-        err_set(&t->err, ERR_UNAVAILABLE, "the agent on %s has not confirmed the copied files",
-                a->record->to);
-        return false;
-    }
     a->move.arrived = arrived;
     if (a->state == EXEC_SETTLE && t->failing_mono != 0 &&
         s->now.mono - t->failing_mono >= EXEC_TIDY_PATIENCE) {

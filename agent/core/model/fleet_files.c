@@ -255,7 +255,7 @@ void fleet_add_files(struct fleet_model *fleet, const struct view *view)
         if (o->local_disk_mib <= 0 && !o->need_texts.known)
             continue;
         const Skein__VmDetail *vm = view_vm_on(view, o->home_name, o->uuid);
-        if (vm == NULL || vm->manager != NULL)
+        if (vm == NULL || vm->carried)
             continue;
         const struct view_host *from = view_find(view, o->home_name);
         add_disks(fleet, vm, from->capability, o);

@@ -1,6 +1,7 @@
 /* plan/body.c - reading a plan's body, which may come from anyone. */
 #include <stdio.h>
 
+#include "agent/core/base/approved_files.h"
 #include "agent/core/plan/plan.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
@@ -180,6 +181,7 @@ static int read_move(const struct place *at, unsigned step, struct plan_move *m,
     struct place parameters, estimate;
     m->step = step;
     m->reason = xstrdup(text_of(at->object, "reason"));
+    m->files = approved_files_read(json_object_get(at->object, "files"));
     m->ejects = json_is_true(json_object_get(at->object, "ejects"));
     if (read_type(at, m, err) < 0 || get_name(at, "id", PLAN_ACTION_ID_MAX - 1, &m->id, err) < 0)
         return -(int)err->code;
@@ -397,6 +399,7 @@ void plan_body_free(struct plan_body *b)
         free(m->to);
         free(m->reason);
         free(m->previous);
+        free(m->files);
         free(m->definition);
         free(m->definition_digest);
         free(m->map);
@@ -527,7 +530,7 @@ static bool has_move(const struct plan_body *b, const struct plan_move *m)
 {
     for (const struct plan_move *o = NULL; (o = plan_body_next_of_subject(b, m, o)) != NULL;)
         if (o->type == m->type && strcmp(o->from, m->from) == 0 && strcmp(o->to, m->to) == 0)
-            return true;
+            return text_is(or_empty(o->files), or_empty(m->files));
     return false;
 }
 

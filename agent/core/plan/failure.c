@@ -32,6 +32,14 @@ static const struct entry {
      {"lost-image", "a disk image on the destination was deleted or replaced during the migration",
       "if the VM runs on the destination, do not shut it down, and save the open image with the "
       "command that skein status shows; then find out what removed the file"}},
+    {CAUSE_DAMAGED_COPY,
+     ERR_OK,
+     {NULL},
+     {"damaged-copy",
+      "a disk copy on the destination was truncated or modified, or its storage failed",
+      "check the destination's storage, and find out what wrote to the file; if the VM has "
+      "switched over, restore the disk from the original that skein leftovers lists, and end the "
+      "action with skein plan cancel"}},
     {CAUSE_NO_POWER_DRIVER,
      ERR_OK,
      {NULL},

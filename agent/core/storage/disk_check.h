@@ -24,6 +24,10 @@ struct disk_move {
     const struct site_map *map; /* changes the paths of the copies; may be NULL */
 };
 
+/* Refuses a move whose disks are not the files that its plan lists (base/approved_files.h). Whether
+ * a read-only file must be sent shows only on the destination, so its sender checks it. */
+int disk_check_approved(const struct disk_move *move, const char *files, struct err *err);
+
 /* What the destination has at the path of a copied disk. */
 struct disk_target {
     const Skein__DiskFile *file; /* NULL: no file */

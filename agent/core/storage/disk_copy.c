@@ -1,6 +1,8 @@
 /* disk_copy.c - which files a migration copies, to which paths, and how much space they take. */
+#include "agent/core/base/approved_files.h"
 #include "agent/core/storage/disk_check_priv.h"
 #include "agent/core/storage/verbatim.h"
+#include "proto/base/cause.h"
 #include "proto/base/texts.h"
 
 #define MIB (UINT64_C(1) << 20)
@@ -96,6 +98,31 @@ bool disk_uses_path(const Skein__VmDetail *vm, const char *path)
                 return true;
     }
     return false;
+}
+
+int disk_check_approved(const struct disk_move *move, const char *files, struct err *err)
+{
+    const Skein__VmDetail *vm = move->vm;
+    for (size_t i = 0; verbatim_image_at(vm, i) != NULL; i++) {
+        const Skein__DiskImage *disk = verbatim_image_at(vm, i);
+        const char *path =
+            disk->logical_volume != NULL ? disk->logical_volume : or_empty(disk->path);
+        /* A pool move can also take a shared disk, which no plan lists and no move deletes. */
+        if (!disk_is_copied(disk, verbatim_choose_full_copy(vm)) || path[0] != '/')
+            continue;
+        if (disk_is_copied(disk, move->how) && approved_files_check(files, vm->name, path, err) < 0)
+            return -(int)err->code;
+    }
+    for (const char *cursor = files;;) {
+        _cleanup_(freep) char *path = approved_files_next(&cursor);
+        if (path == NULL)
+            return 0;
+        if (!disk_uses_path(vm, path))
+            return err_set_cause(err, ERR_CONFLICT, CAUSE_NO_LONGER_VALID,
+                                 "the disks or media of VM %s have changed: it no longer uses %s, "
+                                 "so a new plan is needed",
+                                 vm->name, path);
+    }
 }
 
 bool disk_is_in_directory(const char *path, const char *directory)

@@ -240,6 +240,8 @@ static const char *kind_name(enum hv_kind kind)
         [HV_TUNE] = "changing the migration's downtime or bandwidth limit",
         [HV_AUTOSTART] = "restoring the VM's autostart flag",
         [HV_TRANSFER] = "transferring the VM's state",
+        [HV_PROVE] = "verifying the disk copies",
+        [HV_TAKE_PROOF] = "deleting the originals of the disk copies",
         [HV_POSTCOPY] = "switching to post-copy",
         [HV_ABORT] = "aborting the migration",
         [HV_TIDY] = "removing the VM's definition",
@@ -702,6 +704,10 @@ void jobs_submit(struct jobs *jobs, struct hv_job *job)
     if (t->job.kind == HV_START || t->job.kind == HV_FORGET ||
         (t->job.kind == HV_DISK_TIDY && t->job.move.released != 0))
         id = LANE_START;
+    /* Deleting takes long, but an earlier proof must not queue behind the migration that waits for
+     * it. */
+    if (t->job.kind == HV_TAKE_PROOF && t->job.proof->stage == SKEIN__COPY_STAGE__COPY_ARRIVED)
+        id = LANE_MIGRATE;
     if (t->job.kind == HV_OBSERVE)
         id = LANE_OBSERVE;
     if (t->job.kind == HV_SHUTDOWN)

@@ -55,6 +55,8 @@ static const struct binding job_binding[] = {
     {BIND_AS("restarts", hv_job, move.restarts)},
     {BIND_AS("privileged", hv_job, move.privileged)},
     {BIND_AS("arrived", hv_job, move.arrived)},
+    {BIND_AS("copy_stage", hv_job, move.copy_stage),
+     .n_values = SKEIN__COPY_STAGE__COPY_ARRIVED + 1},
     {BIND_AS("synchronous_writes", hv_job, move.synchronous_writes)},
     {BIND_AS("loses_writes", hv_job, move.loses_writes)},
     {BIND_AS("bandwidth_mib_s", hv_job, move.bandwidth_mib_s)},
@@ -70,6 +72,7 @@ static const struct binding job_binding[] = {
     {BIND(hv_job, address_seal), .is_allocated = true},
     {BIND(hv_job, mac)},
     {BIND(hv_job, facts)},
+    {BIND(hv_job, proof)},
     {BIND(hv_job, sought)},
     {BIND(hv_job, sensors)},
     {BIND(hv_job, bmc_turns)},
@@ -134,6 +137,10 @@ static unsigned choose_operation(const struct hv_job *job)
         return HOSTD_OP(DISCARD);
     case HV_TRANSFER:
         return HOSTD_OP(TRANSFER);
+    case HV_PROVE:
+        return HOSTD_OP(PROVE);
+    case HV_TAKE_PROOF:
+        return HOSTD_OP(TAKE_PROOF);
     case HV_HANDOVER:
         return HOSTD_OP(HANDOVER);
     case HV_AUTOSTART:
@@ -320,11 +327,17 @@ static const struct binding clock_binding[] = {
 };
 
 static const struct binding seen_binding[] = {
-    {BIND(hv_seen, present)},    {BIND(hv_seen, state)},
-    {BIND(hv_seen, persistent)}, {BIND(hv_seen, autostart)},
-    {BIND(hv_seen, job)},        {BIND(hv_seen, job_ms)},
-    {BIND(hv_seen, job_name)},   {BIND(hv_seen, transfer_pending)},
-    {BIND(hv_seen, reason)},     {0},
+    {BIND(hv_seen, present)},
+    {BIND(hv_seen, state)},
+    {BIND(hv_seen, persistent)},
+    {BIND(hv_seen, autostart)},
+    {BIND(hv_seen, job)},
+    {BIND(hv_seen, job_ms)},
+    {BIND(hv_seen, job_name)},
+    {BIND(hv_seen, transfer_pending)},
+    {BIND(hv_seen, reason)},
+    {BIND(hv_seen, awaits_proof)},
+    {0},
 };
 
 static const struct binding progress_binding[] = {
@@ -340,6 +353,8 @@ static const struct binding progress_binding[] = {
     {BIND(hv_progress, bandwidth_milli_mib_s)},
     {BIND(hv_progress, iteration)},
     {BIND(hv_progress, throttle_percent)},
+    {BIND(hv_progress, copy_stage), .n_values = SKEIN__COPY_STAGE__COPY_ARRIVED + 1},
+    {BIND(hv_progress, checked_bytes)},
     {0},
 };
 
@@ -375,6 +390,7 @@ static const struct binding result_binding[] = {
     {BIND(hv_result, disk), .members = disk_binding},
     {BIND(hv_result, fence), .members = fence_result_binding},
     {BIND(hv_result, definition)},
+    {BIND(hv_result, proof)},
     {BIND(hv_result, address_seal), .is_allocated = true},
     {0},
 };

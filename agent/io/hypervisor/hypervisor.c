@@ -277,7 +277,9 @@ static int call_definition(struct hypervisor *hv, const char *uuid, struct hv_re
 static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret)
 {
     const struct hypervisor_ops *ops = hv->ops;
-    const struct hv_move *move = &job->move;
+    struct hv_move with_files = job->move;
+    with_files.files = job->files;
+    const struct hv_move *move = &with_files;
     struct err *err = &ret->err;
     switch (job->kind) {
     case HV_OBSERVE:
@@ -320,6 +322,10 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
         return ops->autostart != NULL ? ops->autostart(hv, move->uuid, err) : 0;
     case HV_TRANSFER:
         return ops->transfer != NULL ? ops->transfer(hv, move, err) : 0;
+    case HV_PROVE:
+        return ops->prove != NULL ? ops->prove(hv, move, &ret->proof, err) : 0;
+    case HV_TAKE_PROOF:
+        return ops->take_proof != NULL ? ops->take_proof(hv, move, job->proof, err) : 0;
     case HV_SHUTDOWN:
         return ops->shutdown(hv, move->uuid, err);
     case HV_SUSPEND:

@@ -102,6 +102,11 @@ struct hypervisor_ops {
     int (*autostart)(struct hypervisor *hv, const char *uuid, struct err *err);
     /* NULL: this hypervisor never reports a pending transfer. */
     int (*transfer)(struct hypervisor *hv, const struct hv_move *move, struct err *err);
+    /* NULL, both: this hypervisor has no disk files, and never asks for a proof. */
+    int (*prove)(struct hypervisor *hv, const struct hv_move *move, Skein__CopyProof **ret,
+                 struct err *err);
+    int (*take_proof)(struct hypervisor *hv, const struct hv_move *move,
+                      const Skein__CopyProof *proof, struct err *err);
     /* One of HV_DISK_*, of the disk that move.how names; ret: of HV_DISK_LOOK. */
     int (*disk)(struct hypervisor *hv, enum hv_kind kind, const struct hv_move *move,
                 struct hv_disk *ret, struct err *err);

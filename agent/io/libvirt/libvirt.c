@@ -4,8 +4,10 @@
 #include <stdio.h>
 
 #include "agent/io/config/libvirt_conf.h"
+#include "agent/io/host/storage/copy_proof.h"
 #include "agent/io/host/storage/file_records.h"
 #include "agent/io/libvirt/migration/handover.h"
+#include "agent/io/libvirt/storage/disks_proof.h"
 #include "agent/io/libvirt/vm/definition.h"
 #include "proto/base/clock.h"
 #include "proto/base/format.h"
@@ -533,6 +535,8 @@ static int lv_open(const struct hypervisor_conf *conf, const char *uri, struct h
     pthread_once(&once, event_start);
     if (conf->state_dir != NULL)
         file_records_open(conf->state_dir);
+    if (conf->state_dir != NULL)
+        copy_proof_open(conf->state_dir);
     struct libvirt *lv = xcalloc(1, sizeof *lv);
     lv->base.ops = &hypervisor_libvirt_ops;
     lv->uri = xstrdup(uri);
@@ -591,6 +595,8 @@ const struct hypervisor_ops hypervisor_libvirt_ops = {
     .abort = libvirt_abort,
     .tidy = libvirt_tidy,
     .transfer = libvirt_transfer,
+    .prove = libvirt_prove,
+    .take_proof = libvirt_take_proof,
     .resume = libvirt_resume,
     .discard = libvirt_discard,
     .handover = libvirt_resume_or_remove_paused_dest_vm,

@@ -40,6 +40,11 @@ struct libvirt_uploads {
     msec began;                          /* monotonic; 0: not yet */
     uint32_t limit_mib_s;                /* 0: none */
     int64_t next_ns;                     /* monotonic; when the limit allows more data */
+
+    Skein__CopyStage stage;  /* of which a proof is needed (storage/disks_proof.h) */
+    uint64_t checked_bytes;  /* read for the originals' checksums */
+    Skein__CopyProof *proof; /* owned; the latest one of the stage WRITTEN, or NULL */
+    msec proof_at;           /* monotonic; 0: none has come */
 };
 
 struct libvirt_move {
@@ -113,10 +118,6 @@ int libvirt_error(struct err *err, const char *fmt, ...) __attribute__((format(p
 
 /* The domain, or ERR_NOT_FOUND. */
 int libvirt_domain(virConnectPtr conn, const char *uuid, virDomainPtr *ret, struct err *err);
-
-/* Looks the pool up and refreshes it, because files can be created or deleted without libvirt. */
-int libvirt_refresh_pool(virConnectPtr conn, const char *name, virStoragePoolPtr *ret,
-                         struct err *err);
 
 bool libvirt_domain_is_running(virDomainPtr dom); /* false if the state cannot be read */
 
@@ -211,6 +212,8 @@ int libvirt_progress(struct hypervisor *hv, const char *uuid, struct hv_progress
 int libvirt_tune(struct hypervisor *hv, const struct hv_move *move, struct err *err);
 int libvirt_postcopy(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_abort(struct hypervisor *hv, const char *uuid, struct err *err);
+/* Returns the running HV_MIGRATE of this VM, or NULL. Requires lv->lock. */
+struct libvirt_move *libvirt_find_move(struct libvirt *lv, const char *uuid);
 /* Has the running HV_MIGRATE of this VM been aborted? */
 bool libvirt_is_cancelled(struct libvirt *lv, const char *uuid);
 int libvirt_transfer(struct hypervisor *hv, const struct hv_move *move, struct err *err);

@@ -152,6 +152,8 @@ static bool parse_record(const json_t *o, struct file_record *r)
     r->kind = (enum file_kind)k;
     if (!copy_text(o, "copy", r->copy, sizeof r->copy))
         r->copy[0] = '\0';
+    if (!copy_text(o, "checksum", r->checksum, sizeof r->checksum))
+        r->checksum[0] = '\0';
     return k < ARRAY_SIZE(kind_names) && copy_text(o, "path", r->path, sizeof r->path) &&
            copy_text(o, "uuid", r->uuid, sizeof r->uuid) &&
            copy_text(o, "vm", r->vm, sizeof r->vm) &&
@@ -171,12 +173,13 @@ static int save(struct err *err)
     _cleanup_json_ json_t *doc = json_pack("{s:s, s:o}", "schema", "skein.files/1", "files", list);
     for (const struct file_record *r = records; r < records + n_records; r++)
         json_array_append_new(
-            list, json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:s, s:I, s:s*, s:b}", "path",
-                            r->path, "uuid", r->uuid, "vm", r->vm, "kind", kind_names[r->kind],
-                            "identity", r->identity, "version", r->version, "obsolete", r->obsolete,
-                            "in_progress", r->in_progress, "keep", r->keep, "since_ms",
-                            (json_int_t)r->since, "copy", r->copy[0] != '\0' ? r->copy : NULL,
-                            "verbatim", r->is_verbatim));
+            list,
+            json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:s, s:I, s:s*, s:b, s:s*}", "path",
+                      r->path, "uuid", r->uuid, "vm", r->vm, "kind", kind_names[r->kind],
+                      "identity", r->identity, "version", r->version, "obsolete", r->obsolete,
+                      "in_progress", r->in_progress, "keep", r->keep, "since_ms",
+                      (json_int_t)r->since, "copy", r->copy[0] != '\0' ? r->copy : NULL, "verbatim",
+                      r->is_verbatim, "checksum", r->checksum[0] != '\0' ? r->checksum : NULL));
     if (canon_dump(doc, &text, &len, err) < 0)
         return -(int)err->code;
     return file_write(store, text, len, 0600, FILE_ANY_GROUP, err);

@@ -46,7 +46,8 @@ struct file_record {
     /* For an OLD_DISK, the path or file name of the VM's new copy. For a DISK_COPY, the expected
      * checksum of a file that the source is sending. "" if unknown. */
     char copy[512];
-    msec since; /* wall clock */
+    char checksum[HASH_HEX_SIZE]; /* of an uploaded file (checksum.h); "": none */
+    msec since;                   /* wall clock */
 };
 
 enum file_state {

@@ -17,19 +17,10 @@
 
 /* ---- progress and bandwidth; all in struct libvirt_move ---- */
 
-/* Requires lv->lock. */
-static struct libvirt_move *find_move(struct libvirt *lv, const char *uuid)
-{
-    struct libvirt_move *m = lv->moves;
-    while (m != NULL && strcmp(m->uuid, uuid) != 0)
-        m = m->next;
-    return m;
-}
-
 void file_copy_expect(const struct file_copy *c, uint64_t bytes)
 {
     pthread_mutex_lock(&c->lv->lock);
-    struct libvirt_move *m = find_move(c->lv, c->uuid);
+    struct libvirt_move *m = libvirt_find_move(c->lv, c->uuid);
     if (m != NULL) {
         m->files.expected_bytes = MAX(m->files.expected_bytes, m->files.sent_bytes + bytes);
         m->files.began = m->files.began != 0 ? m->files.began : clock_mono();
@@ -40,7 +31,7 @@ void file_copy_expect(const struct file_copy *c, uint64_t bytes)
 static void set_copying(const struct file_copy *c, bool is_copying)
 {
     pthread_mutex_lock(&c->lv->lock);
-    struct libvirt_move *m = find_move(c->lv, c->uuid);
+    struct libvirt_move *m = libvirt_find_move(c->lv, c->uuid);
     if (m != NULL)
         m->files.is_copying = is_copying;
     pthread_mutex_unlock(&c->lv->lock);
@@ -49,11 +40,13 @@ static void set_copying(const struct file_copy *c, bool is_copying)
 bool file_copy_get_progress(struct libvirt *lv, const char *uuid, struct hv_progress *ret)
 {
     pthread_mutex_lock(&lv->lock);
-    const struct libvirt_move *m = find_move(lv, uuid);
-    bool is_copying = m != NULL && m->files.is_copying;
+    const struct libvirt_move *m = libvirt_find_move(lv, uuid);
+    bool is_copying =
+        m != NULL && (m->files.is_copying || m->files.stage == SKEIN__COPY_STAGE__COPY_WRITTEN);
     if (is_copying) {
         ret->total_mib = MAX(m->files.expected_bytes, m->files.sent_bytes) >> 20;
         ret->transferred_mib = m->files.sent_bytes >> 20;
+        ret->checked_bytes = m->files.checked_bytes;
         ret->remaining_mib = ret->total_mib - ret->transferred_mib;
         ret->elapsed_ms = (uint64_t)(clock_mono() - m->files.began);
         uint64_t rate = (m->files.sent_bytes >> 10) * 1000000 / 1024 / (ret->elapsed_ms + 1);
@@ -66,7 +59,7 @@ bool file_copy_get_progress(struct libvirt *lv, const char *uuid, struct hv_prog
 void file_copy_set_bandwidth(struct libvirt *lv, const char *uuid, uint32_t mib_s)
 {
     pthread_mutex_lock(&lv->lock);
-    struct libvirt_move *m = find_move(lv, uuid);
+    struct libvirt_move *m = libvirt_find_move(lv, uuid);
     if (m != NULL)
         m->files.limit_mib_s = mib_s;
     pthread_mutex_unlock(&lv->lock);
@@ -77,7 +70,7 @@ static void account(const struct file_copy *c, size_t bytes)
 {
     int64_t now_ns = clock_mono() * 1000000, wait_ns = 0;
     pthread_mutex_lock(&c->lv->lock);
-    struct libvirt_move *m = find_move(c->lv, c->uuid);
+    struct libvirt_move *m = libvirt_find_move(c->lv, c->uuid);
     if (m != NULL)
         m->files.sent_bytes += bytes;
     if (m != NULL && m->files.limit_mib_s > 0) {
@@ -257,14 +250,8 @@ static int copy_windows(const struct file_copy *c, struct original *o, const cha
         int more = read_next_window(o, err);
         if (more <= 0)
             return more;
-        int equal = send_window(c, o, to, err) < 0 ? -1 : compare_window(c, o, to, err);
-        if (equal < 0)
+        if (send_window(c, o, to, err) < 0)
             return -(int)err->code;
-        if (equal == 0)
-            return err_set(err, ERR_IO,
-                           "the copy of %s differs from the original; check the free space and "
-                           "the disks of the destination",
-                           o->path);
     }
 }
 
@@ -309,7 +296,15 @@ int file_copy_create(const struct file_copy *c, const char *path, bool replace, 
     if (original_open(&o, err) < 0 || (replace && host_file_delete(c->there, path, err) < 0) ||
         host_file_create(c->there, path, o.size, permissions, err) < 0)
         return -(int)err->code;
-    return copy_contents(c, &o, path, err);
+    enum file_copy_target copy;
+    if (copy_contents(c, &o, path, err) < 0 || file_copy_compare(c, path, &copy, err) < 0)
+        return -(int)err->code;
+    if (copy != FILE_COPY_EQUAL)
+        return err_set(err, ERR_IO,
+                       "the copy of %s differs from the original; check the free space and the "
+                       "disks of the destination",
+                       path);
+    return 0;
 }
 
 /* The VM may have got other disks after the destination prepared its files. */

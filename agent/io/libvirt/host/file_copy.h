@@ -1,5 +1,5 @@
 /* file_copy.h - copies a local file or logical volume to another host, byte for byte and in
- * constant memory. Every copy is read back and compared. A sparse file stays sparse, and a fully
+ * constant memory. A sparse file stays sparse, and a fully
  * allocated file stays allocated. A partial file remains after a failure. */
 #ifndef SKEIN_AGENT_IO_LIBVIRT_HOST_FILE_COPY_H
 #define SKEIN_AGENT_IO_LIBVIRT_HOST_FILE_COPY_H
@@ -20,7 +20,8 @@ enum file_copy_target { FILE_COPY_ABSENT, FILE_COPY_EQUAL, FILE_COPY_DIFFERENT }
 int file_copy_compare(const struct file_copy *c, const char *path, enum file_copy_target *ret,
                       struct err *err);
 
-/* Creates the file at the same path. An existing file is an error unless `replace` is set. */
+/* Creates the file at the same path, and reads it back, because no proof covers a file that the
+ * destination has not prepared. An existing file is an error unless `replace` is set. */
 int file_copy_create(const struct file_copy *c, const char *path, bool replace, struct err *err);
 
 /* Writes the file into the empty file `to`, which the destination has prepared. */

@@ -7,10 +7,12 @@
 
 #include "agent/io/libvirt/host/file_copy.h"
 #include "agent/io/libvirt/host/host.h"
+#include "agent/io/libvirt/host/pool_refresh.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/migration/handover.h"
 #include "agent/io/libvirt/migration/site_link.h"
 #include "agent/io/libvirt/migration/site_move.h"
+#include "agent/io/libvirt/storage/disks_proof.h"
 #include "agent/io/libvirt/storage/disks_send.h"
 #include "agent/io/libvirt/vm/media.h"
 #include "agent/io/libvirt/vm/state.h"
@@ -54,6 +56,8 @@ int libvirt_look(struct hypervisor *hv, const char *uuid, struct hv_seen *ret, s
         rc = disks_sync_incoming_files(uuid, err);
     if (rc == 0)
         ret->transfer_pending = transfer_is_pending((struct libvirt *)hv, uuid);
+    if (rc == 0)
+        ret->awaits_proof = disks_proof_is_awaited(uuid);
     if (rc == 0 && !ret->job)
         site_link_tidy((struct libvirt *)hv, uuid);
     return rc;
@@ -215,12 +219,16 @@ static int move_begin(struct libvirt *lv, struct libvirt_move *self, struct err 
         lv->moves = self;
     }
     pthread_mutex_unlock(&lv->lock);
-    return twice ? err_set(err, ERR_CONFLICT, "VM %s is already being migrated", self->uuid) : 0;
+    if (twice)
+        return err_set(err, ERR_CONFLICT, "VM %s is already being migrated", self->uuid);
+    pool_refresh_wait_for_migration(lv, self->uuid);
+    return 0;
 }
 
 /* Waits a little for the figures of a migration that ended well. */
 static void move_end(struct libvirt *lv, struct libvirt_move *self, bool well)
 {
+    pool_refresh_wait_for_migration(NULL, NULL);
     msec end = clock_mono() + COMPLETED_PATIENCE;
     struct timespec until = {.tv_sec = end / 1000, .tv_nsec = end % 1000 * 1000000};
     pthread_mutex_lock(&lv->lock);
@@ -233,6 +241,14 @@ static void move_end(struct libvirt *lv, struct libvirt_move *self, bool well)
     *at = self->next;
     pthread_cond_broadcast(&lv->cond);
     pthread_mutex_unlock(&lv->lock);
+}
+
+struct libvirt_move *libvirt_find_move(struct libvirt *lv, const char *uuid)
+{
+    struct libvirt_move *m = lv->moves;
+    while (m != NULL && strcmp(m->uuid, uuid) != 0)
+        m = m->next;
+    return m;
 }
 
 bool libvirt_is_cancelled(struct libvirt *lv, const char *uuid)
@@ -273,6 +289,8 @@ static int prepare_disk_copy(struct libvirt *lv, virDomainPtr dom, struct subjec
 {
     if (move->how.mode != MIGRATE_OFFLINE && libvirt_copied_disks(s, move, ret_mirrored, err) < 0)
         return -(int)err->code;
+    if (move->recover) /* the first attempt has recorded and sent everything */
+        return 0;
     if (disks_leaving(s, move, err) < 0)
         return -(int)err->code;
     return disks_send(lv, dom, s, move, ret_originals, err);
@@ -309,9 +327,7 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, struct subject *s,
     uint32_t pause = move->first_downtime_ms > 0 ? move->first_downtime_ms : move->how.downtime_ms;
     if (running && pause > 0 && !move->recover && virDomainMigrateSetMaxDowntime(dom, pause, 0) < 0)
         return libvirt_error(err, "setting the maximum downtime of VM \"%s\"", move->vm);
-    if (migration_is_verbatim_copy(&move->how) &&
-        (disks_confirm_copies(lv, virDomainGetConnect(dom), move, err) < 0 ||
-         disks_check_copies_are_current(dom, s, &originals, err) < 0))
+    if (!move->recover && disks_verify_uploads(lv, dom, s, move, &originals, err) < 0)
         return -(int)err->code;
     if (libvirt_is_cancelled(lv, move->uuid))
         return err_set(err, ERR_CANCELLED, "VM \"%s\": cancelled before the migration began",
@@ -342,6 +358,8 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
         move_end(lv, &self, false);
         return -(int)err->code;
     }
+    if (!move->recover)
+        disks_close_records(move->uuid);
     _cleanup_(handover_done) struct handover handover = {0};
     handover_prepare_before_migration(lv, call.dom, move, &handover);
     msec start = clock_mono();
@@ -355,9 +373,6 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     msec took = clock_mono() - start;
     move_end(lv, &self, rc == 0);
     site_link_end(&self);
-    /* The originals of a verbatim copy stay until the destination confirms it (transfer.c). */
-    bool has_left = rc == 0 && !migration_is_verbatim_copy(&move->how);
-    int left = has_left ? disks_left(lv, call.conn, move, err) : 0;
     if (rc < 0)
         disks_stayed(call.dom, move);
     if (rc < 0)
@@ -370,9 +385,7 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
         ret->transferred_mib = self.files.sent_bytes >> 20;
     else if (self.disk_mib >= disks.capacity_mib)
         ret->transferred_mib -= disks.holes_mib;
-    if (rc < 0)
-        return rc;
-    return left < 0 ? left : resumed;
+    return rc < 0 ? rc : resumed;
 }
 
 /* ---- progress, abort, tidy ---- */
@@ -394,7 +407,7 @@ int libvirt_progress(struct hypervisor *hv, const char *uuid, struct hv_progress
     _cleanup_call_ struct libvirt_call call = {0};
     struct params p __attribute__((cleanup(params_done))) = {0};
     int type = VIR_DOMAIN_JOB_NONE, state, reason;
-    *ret = (struct hv_progress){0};
+    *ret = (struct hv_progress){.copy_stage = disks_proof_get_stage((struct libvirt *)hv, uuid)};
     /* libvirt has no job yet, and refuses the question for a VM that is shut off. */
     if (file_copy_get_progress((struct libvirt *)hv, uuid, ret))
         return 0;

@@ -35,7 +35,6 @@
  *   autostart         the flag to set on the destination; absent if its agent sets the flag
  *   checkpoints       their XML, parents first
  *   snapshots         likewise; current_snapshot is an index into this list
- *   disks_copied      the files of a shut-off VM were copied, and are deleted after its arrival
  *   drop_snapshots    the request accepted their loss, so they are only restored on a failure
  *   paused            the VM is paused, so its disks must be activated on the destination
  *   nvram             the path of local UEFI variables
@@ -382,8 +381,6 @@ static int begin(struct transfer *t, virDomainPtr dom, const struct host_pools *
          collect_save(t, dom, err) < 0))
         return -(int)err->code;
     collect_autostart(t, &here);
-    if (migration_is_verbatim_copy(&t->move->how))
-        json_object_set_new(t->record, "disks_copied", json_true());
     if (here.state == SKEIN__VM_STATE__VM_PAUSED) {
         if (paused_activate_disks(dom, err) < 0)
             return -(int)err->code;
@@ -513,8 +510,6 @@ static int clean_source(const struct transfer *t, virConnectPtr here, struct err
     const char *nvram = text_at(t->record, "nvram");
     if (nvram != NULL && access(nvram, F_OK) == 0)
         file_record_leftover(nvram, t->move->uuid, t->move->vm, FILE_KIND_NVRAM, &ignored);
-    if (json_path_is_true(t->record, "disks_copied") && disks_left(t->lv, here, t->move, err) < 0)
-        return -(int)err->code;
     return json_path_is_true(t->record, "save_copied")
                ? host_file_delete(here, text_at(t->record, "save"), err)
                : 0;

@@ -4,7 +4,6 @@
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/host/host.h"
-#include "agent/io/libvirt/host/pool_refresh.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "proto/base/order.h"
 #include "proto/base/texts.h"
@@ -18,17 +17,6 @@ char *host_volume_path(virConnectPtr conn, const char *pool, const char *volume)
     _cleanup_pool_ virStoragePoolPtr p = virStoragePoolLookupByName(conn, pool);
     _cleanup_volume_ virStorageVolPtr v = p != NULL ? virStorageVolLookupByName(p, volume) : NULL;
     return v != NULL ? virStorageVolGetPath(v) : NULL;
-}
-
-int libvirt_refresh_pool(virConnectPtr conn, const char *name, virStoragePoolPtr *ret,
-                         struct err *err)
-{
-    *ret = virStoragePoolLookupByName(conn, name);
-    if (*ret == NULL)
-        return libvirt_error(err, "cannot find pool %s", name);
-    struct err ignored; /* the callers work on single volumes */
-    pool_refresh(*ret, &ignored);
-    return 0;
 }
 
 static bool is_locked(const struct device *device)

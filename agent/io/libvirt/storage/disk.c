@@ -1,17 +1,22 @@
 /* disk.c - a running VM's disk goes to another pool of its host (blockcopy), and
  * what is left over is removed. The copy's name tells whose job it is. */
 #include <stdio.h>
+#include <sys/stat.h>
 
 #include "agent/core/storage/disk_check.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/host/storage/copy_proof.h"
 #include "agent/io/host/storage/image.h"
 #include "agent/io/host/storage/mounts.h"
+#include "agent/io/host/storage/truncation.h"
 #include "agent/io/libvirt/host/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/storage/disks.h"
+#include "agent/io/libvirt/storage/disks_proof.h"
 #include "agent/io/libvirt/storage/open_images.h"
 #include "agent/io/libvirt/vm/backup.h"
 #include "proto/base/clock.h"
+#include "proto/base/log.h"
 #include "proto/codec.h"
 
 /* ---- pools ---- */
@@ -118,6 +123,31 @@ static void look(virDomainPtr dom, const struct disk_state *s, const char *targe
 
 /* ---- the copy ---- */
 
+/* This host is its own destination. QEMU has created the copy before Skein could note its identity,
+ * so the path must also lead to the file that QEMU has open. */
+static Skein__CopyProof *prove(virDomainPtr dom, const struct disk_state *s,
+                               const struct hv_move *move, Skein__CopyStage stage)
+{
+    Skein__CopyProof *proof = copy_proof_make(move->uuid, stage, true);
+    if (proof->verdict != COPY_VERDICT(DAMAGED) &&
+        open_images_is_path_lost(dom, s->pools.mounts, s->copy))
+        copy_proof_refuse(proof, COPY_VERDICT(LOST),
+                          "the copy %s was deleted or replaced, or its file system was unmounted",
+                          s->copy);
+    return proof;
+}
+
+static void expect_copy(const struct disk_state *s, const struct hv_move *move)
+{
+    struct err err;
+    const struct expected_copy copy = {
+        .path = s->copy, .original = s->copy, .has_header = text_is(s->xml.format, "qcow2")};
+    if (copy_proof_expect(move->uuid, &copy, 1, &err) == 0)
+        return;
+    log_warn("VM %s: its old disk file will stay: %s", move->vm, err.msg);
+    copy_proof_expect(move->uuid, NULL, 0, &err); /* the list of an earlier move must not count */
+}
+
 /* Repeats the leader's checks on fresh facts. On success, *ret is the XML of the copy: libvirt
  * writes plain text unless that XML repeats the <encryption> element. */
 static int describe_copy(virDomainPtr dom, const struct disk_state *s, const struct hv_move *move,
@@ -133,7 +163,8 @@ static int describe_copy(virDomainPtr dom, const struct disk_state *s, const str
     const struct disk_chain *chain = disk_chains_find(&chains, move->how.disks);
     if (chain == NULL || subject.d.vm->n_disks == 0)
         return err_set(err, ERR_NOT_FOUND, "VM %s has no disk %s", move->vm, move->how.disks);
-    if (disk_check_move(&check, s->cap, NULL, 0, err) < 0)
+    if (disk_check_approved(&check, move->files, err) < 0 ||
+        disk_check_move(&check, s->cap, NULL, 0, err) < 0)
         return -(int)err->code;
     *ret = xasprintf("<disk type='file'><driver name='qemu' type='%s'/>"
                      "<source file='%s'>%s</source></disk>",
@@ -169,23 +200,49 @@ static int begin(virDomainPtr dom, const struct disk_state *s, const struct hv_m
     while (rc < 0 && disks_retry_creation(&attempts));
     if (rc < 0)
         rc = libvirt_error(err, "cannot copy disk %s to %s", move->how.disks, s->copy);
+    else
+        expect_copy(s, move);
     virTypedParamsFree(params, n);
     return rc;
 }
 
+/* Catches a truncation from before the first check, and one that QEMU has outrun. */
+static bool lacks_data(virDomainPtr dom, const struct disk_state *s, const char *target)
+{
+    virDomainBlockInfo info;
+    struct stat st;
+    const char *mounts = s->pools.mounts;
+    if (s->xml.path == NULL || probe_is_shared(mounts, s->copy))
+        return false;
+    bool is_raw = text_is(s->xml.format, "raw");
+    if (is_raw && virDomainGetBlockInfo(dom, target, &info, 0) == 0 && stat(s->copy, &st) == 0 &&
+        (uint64_t)st.st_size < info.capacity)
+        return true;
+    return !probe_is_shared(mounts, s->xml.path) &&
+           truncation_compare(s->xml.path, s->copy, or_empty(s->xml.format));
+}
+
+/* Aborts the copy if it is lost or damaged. */
+static int check_copy(virDomainPtr dom, const struct disk_state *s, const struct hv_move *move,
+                      struct err *err)
+{
+    _cleanup_(copy_proof_freep) Skein__CopyProof *proof = prove(dom, s, move, COPY_STAGE(WRITTEN));
+    if (proof->verdict == COPY_VERDICT(PENDING))
+        return err_set(err, ERR_UNAVAILABLE, "%s", proof->reason);
+    if (copy_verdict_cause(proof) == NULL && lacks_data(dom, s, move->how.disks))
+        copy_proof_refuse(proof, COPY_VERDICT(DAMAGED), "the copy %s was truncated", s->copy);
+    if (copy_verdict_cause(proof) == NULL)
+        return 0;
+    virDomainBlockJobAbort(dom, move->how.disks, 0);
+    return err_set_cause(err, ERR_CONFLICT, copy_verdict_cause(proof),
+                         "%s; disk %s stays in its old pool", proof->reason, move->how.disks);
+}
+
 /* Aborts the copy before the pivot if the persistent definition was edited in an unsupported way.
- * libvirt would switch only the running VM, and the next start would use the old file. A copy that
- * was deleted is aborted too, because its data would vanish when the VM stops. */
-static int check_pivot(virDomainPtr dom, const struct disk_state *s, const char *target,
-                       struct err *err)
+ * libvirt would switch only the running VM, and the next start would use the old file. */
+static int check_pivot(virDomainPtr dom, const char *target, struct err *err)
 {
     _cleanup_(subject_done) struct subject subject = {0};
-    if (open_images_is_path_lost(dom, s->pools.mounts, s->copy)) {
-        virDomainBlockJobAbort(dom, target, 0);
-        return err_set(err, ERR_CONFLICT,
-                       "%s was deleted or replaced during the copy; disk %s stays in its old pool",
-                       s->copy, target);
-    }
     if (subject_read(dom, &subject, err) < 0)
         return -(int)err->code;
     for (size_t i = 0; i < subject.d.vm->n_disks; i++) {
@@ -201,16 +258,17 @@ static int check_pivot(virDomainPtr dom, const struct disk_state *s, const char 
     return 0;
 }
 
-static int end_job(virDomainPtr dom, const struct disk_state *s, const char *target, bool pivot,
-                   struct err *err)
+static int end_job(virDomainPtr dom, const struct disk_state *s, const struct hv_move *move,
+                   bool pivot, struct err *err)
 {
+    const char *target = move->how.disks;
     struct hv_disk seen;
     look(dom, s, target, &seen);
     bool ours = seen.place == HV_DISK_WHOLE || (!pivot && seen.place == HV_DISK_COPYING);
     if (!ours)
         return pivot ? err_set(err, ERR_CONFLICT, "the copy of disk %s is not complete", target)
                      : 0;
-    if (pivot && check_pivot(dom, s, target, err) < 0)
+    if (pivot && (check_pivot(dom, target, err) < 0 || check_copy(dom, s, move, err) < 0))
         return -(int)err->code;
     if (virDomainBlockJobAbort(dom, target, pivot ? VIR_DOMAIN_BLOCK_JOB_ABORT_PIVOT : 0) < 0)
         return libvirt_error(err, "%s the copy of disk %s",
@@ -241,15 +299,13 @@ static void inspect_old_file(const struct disk_state *s, struct file_record *rec
     file_record_put(&backing, &err);
 }
 
-/* Removes the old file after a pivot, or else the incomplete copy, whose name is unique. */
-static int tidy(virConnectPtr conn, virDomainPtr dom, const struct disk_state *s,
-                const struct hv_move *move, struct err *err)
+/* `proof` is NULL for the incomplete copy, and decides about the old file after a pivot. */
+static int remove_file(virConnectPtr conn, const struct disk_state *s, const struct hv_move *move,
+                       const Skein__CopyProof *proof, struct err *err)
 {
     struct file_record record;
-    bool pivoted = move->left[0] != '\0';
+    bool pivoted = proof != NULL;
     const char *path = pivoted ? move->left : s->copy;
-    if (pivoted && is_copy(s, path))
-        return 0;
     if (pivoted && host_shares_device(path))
         return err_set(err, ERR_UNSUPPORTED,
                        "%s: the file is on shared storage, and other hosts may use it", path);
@@ -262,15 +318,38 @@ static int tidy(virConnectPtr conn, virDomainPtr dom, const struct disk_state *s
     if (rc < 0 || leftovers_lock(err) < 0)
         return -(int)err->code;
     record.in_progress = false;
-    record.obsolete = true;
     record.obsolete_since = clock_wall();
     file_record_seal(&record);
     if (pivoted)
         inspect_old_file(s, &record);
-    if (pivoted && open_images_is_path_lost(dom, s->pools.mounts, s->copy))
-        snprintf(record.keep, sizeof record.keep, LEFTOVERS_LOST_COPY_REASON);
-    rc = leftovers_remove(conn, &s->pools, &record, err);
+    record.obsolete = !pivoted || disks_proof_judge_original(proof, s->copy, &record);
+    if (record.obsolete)
+        rc = leftovers_remove(conn, &s->pools, &record, err);
+    else if (file_record_put(&record, err) == 0)
+        rc = err_set(err, ERR_CONFLICT, "%s: the copy is not proven to be intact", path);
+    else
+        rc = -(int)err->code;
     leftovers_unlock();
+    return rc;
+}
+
+/* Removes the old file after a pivot, or else the incomplete copy, whose name is unique. */
+static int tidy(virConnectPtr conn, virDomainPtr dom, const struct disk_state *s,
+                const struct hv_move *move, struct err *err)
+{
+    if (move->left[0] == '\0')
+        return remove_file(conn, s, move, NULL, err);
+    if (is_copy(s, move->left))
+        return 0;
+    _cleanup_(copy_proof_freep) Skein__CopyProof *proof = prove(dom, s, move, COPY_STAGE(ARRIVED));
+    int rc = remove_file(conn, s, move, proof, err);
+    if (proof->verdict == COPY_VERDICT(PENDING))
+        return err_set(err, ERR_UNAVAILABLE, "%s", proof->reason);
+    if (copy_verdict_cause(proof) != NULL)
+        return err_set_cause(err, ERR_CONFLICT, copy_verdict_cause(proof),
+                             "the VM has switched to its new pool, but %s; do not shut the VM "
+                             "down; %s has the data from before the switch",
+                             proof->reason, move->left);
     return rc;
 }
 
@@ -286,10 +365,13 @@ static int call_disk(virConnectPtr conn, virDomainPtr dom, enum hv_kind kind,
     if (kind == HV_DISK_COPY)
         return begin(dom, &s, move, err);
     if (kind == HV_DISK_PIVOT || kind == HV_DISK_ABORT)
-        return end_job(dom, &s, target, kind == HV_DISK_PIVOT, err);
+        return end_job(dom, &s, move, kind == HV_DISK_PIVOT, err);
     if (kind == HV_DISK_TIDY)
         return tidy(conn, dom, &s, move, err);
     look(dom, &s, target, ret);
+    if (ret->place == HV_DISK_COPYING) /* a truncation shows only to frequent checks */
+        skein__copy_proof__free_unpacked(copy_proof_make(move->uuid, COPY_STAGE(WRITING), true),
+                                         NULL);
     return ret->place != HV_DISK_NEW || is_defined_so(dom, &s, target)
                ? 0
                : err_set(err, ERR_CONFLICT,

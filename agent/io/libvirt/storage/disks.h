@@ -45,14 +45,19 @@ int disks_leaving(struct subject *s, const struct hv_move *move, struct err *err
 /* On the source: records one such file. `keep` and `copy` are described in file_records.h. */
 int disks_record_original(const struct hv_move *move, const char *path, enum file_kind kind,
                           const char *keep, const char *copy, struct err *err);
+/* On the source: returns why the plan forbids deleting this original, or "". */
+const char *disks_find_reason_in_plan(const struct subject *s, const struct hv_move *move,
+                                      const char *path);
 /* On the source: adds the migration parameters with which QEMU keeps raw images sparse. */
 int disks_add_sparse_params(const struct subject *s, const struct hv_move *move,
                             virTypedParameterPtr *params, int *n, int *max, struct err *err);
 /* Source: the migration has failed. Drops those records if the VM is still here. */
 void disks_stayed(virDomainPtr dom, const struct hv_move *move);
-/* Source: libvirt has completed the migration, so the old disk files are obsolete. If
- * disks_confirm_copies() fails, they stay, and its error is returned. */
-int disks_left(struct libvirt *lv, virConnectPtr conn, const struct hv_move *move, struct err *err);
+/* Source: the VM has left, and the originals that are still in progress are obsolete. */
+int disks_left(virConnectPtr conn, const struct hv_move *move, struct err *err);
+/* Call this before a new migration, whose outcome says nothing about the files of an earlier one.
+ */
+void disks_close_records(const char *uuid);
 
 /* Destination: checks the paths of the copied disks, and creates thin, and if necessary encrypted,
  * images there. libvirt would write into any existing file, or allocate a new one in full. */
@@ -64,15 +69,6 @@ int disks_prepare(virConnectPtr conn, const struct host_pools *pools,
 int disks_sync_incoming_files(const char *uuid, struct err *err);
 /* Destination: the VM has stayed on its source, so the files created for it are obsolete. */
 int disks_discard(virConnectPtr conn, const char *uuid, struct err *err);
-
-/* ---- disks_confirm.c ---- */
-
-#define LEFTOVERS_LOST_COPY_REASON "a copy of the VM's disks was deleted during the migration"
-
-/* Source: checks that the destination has a copy of each file that disks_leaving() has recorded. If
- * a copy is missing, marks all of those files to be kept, and returns ERR_CONFLICT. */
-int disks_confirm_copies(struct libvirt *lv, virConnectPtr conn, const struct hv_move *move,
-                         struct err *err);
 
 /* ---- leftovers.c ---- */
 

@@ -7,9 +7,12 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "agent/core/base/approved_files.h"
 #include "agent/core/storage/verbatim.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/host/storage/copy_proof.h"
 #include "agent/io/host/storage/files.h"
+#include "agent/io/libvirt/host/pool_refresh.h"
 #include "agent/io/libvirt/storage/disks.h"
 #include "agent/io/libvirt/storage/kept_disks.h"
 #include "agent/io/libvirt/storage/likeness.h"
@@ -29,8 +32,7 @@ bool disks_retry_creation(unsigned *attempts)
            ++*attempts < CREATION_ATTEMPTS;
 }
 
-/* The outcome of a new migration says nothing about the files of an earlier one. */
-static void close_earlier_records(const char *uuid)
+void disks_close_records(const char *uuid)
 {
     struct err err;
     size_t n;
@@ -92,7 +94,19 @@ int disks_record_original(const struct hv_move *move, const char *path, enum fil
     return file_record_put(&record, err);
 }
 
-static int record_disk(const Skein__DiskImage *disk, const struct hv_move *move, struct err *err)
+const char *disks_find_reason_in_plan(const struct subject *s, const struct hv_move *move,
+                                      const char *path)
+{
+    /* These files stay anyway, and without a reason the VM may replace them when it returns. */
+    if (inventory_has(move->how.accepted, ITEM_DESTINATION_FILES) ||
+        leftovers_pool_of(&s->pools, path) == NULL)
+        return "";
+    return approved_files_may_delete(move->files, path) ? ""
+                                                        : "the plan did not announce its deletion";
+}
+
+static int record_disk(const struct subject *s, const Skein__DiskImage *disk,
+                       const struct hv_move *move, struct err *err)
 {
     const struct migration_choice *how = &move->how;
     _cleanup_(freep) char *copy = site_map_path(&move->map, disk->path);
@@ -110,19 +124,22 @@ static int record_disk(const Skein__DiskImage *disk, const struct hv_move *move,
             disks_record_original(move, disk->reads[i]->path, FILE_KIND_BACKING,
                                   LEFTOVERS_BACKING_REASON, "", err) < 0)
             return -(int)err->code;
-    return disks_record_original(move, disk->device ? disk->logical_volume : disk->path,
-                                 FILE_KIND_OLD_DISK, keep, copy, err);
+    const char *path = disk->device ? disk->logical_volume : disk->path;
+    if (keep[0] == '\0' && path != NULL)
+        keep = disks_find_reason_in_plan(s, move, path);
+    return disks_record_original(move, path, FILE_KIND_OLD_DISK, keep, copy, err);
 }
 
 int disks_leaving(struct subject *s, const struct hv_move *move, struct err *err)
 {
-    if (disks_precheck(s, move, err) < 0 || leftovers_lock(err) < 0)
+    const struct disk_move check = {s->d.vm, &move->how, move->to, &move->map};
+    if (disk_check_approved(&check, move->files, err) < 0 || disks_precheck(s, move, err) < 0 ||
+        leftovers_lock(err) < 0)
         return -(int)err->code;
     int rc = 0;
-    close_earlier_records(move->uuid);
     for (size_t i = 0; verbatim_image_at(s->d.vm, i) != NULL && rc == 0; i++)
         if (disk_is_copied(verbatim_image_at(s->d.vm, i), &move->how))
-            rc = record_disk(verbatim_image_at(s->d.vm, i), move, err);
+            rc = record_disk(s, verbatim_image_at(s->d.vm, i), move, err);
     leftovers_unlock();
     return rc;
 }
@@ -193,22 +210,19 @@ static int retire(virConnectPtr conn, const char *uuid, enum file_kind kind, str
 
 /* If existing files were overwritten on request, nothing proves that the destination's file is not
  * this very file, on shared storage of a type that Skein does not recognize. */
-int disks_left(struct libvirt *lv, virConnectPtr conn, const struct hv_move *move, struct err *err)
+int disks_left(virConnectPtr conn, const struct hv_move *move, struct err *err)
 {
-    struct err warning;
-    if (move->how.storage == MIGRATE_STORAGE_NONE ||
-        inventory_has(move->how.accepted, ITEM_DESTINATION_FILES))
-        return 0;
-    if (disks_confirm_copies(lv, conn, move, err) < 0)
+    if (!inventory_has(move->how.accepted, ITEM_DESTINATION_FILES) &&
+        retire(conn, move->uuid, FILE_KIND_OLD_DISK, err) < 0)
         return -(int)err->code;
-    if (retire(conn, move->uuid, FILE_KIND_OLD_DISK, &warning) < 0)
-        log_warn("VM %s: the old disk files were not deleted: %s", move->vm, warning.msg);
+    disks_close_records(move->uuid);
     return 0;
 }
 
 static int sync_file(const char *path, struct err *err)
 {
-    if (files_is_below(path, "/dev")) /* the kernel syncs a block device when libvirt closes it */
+    if (files_is_below(path,
+                       "/dev")) /* libvirt closes it after each part, which writes its cache */
         return 0;
     _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
     if (fd < 0 ? errno != ENOENT : fsync(fd) < 0)
@@ -253,6 +267,7 @@ int disks_discard(virConnectPtr conn, const char *uuid, struct err *err)
 /* ---- the destination ---- */
 
 struct copy {
+    const char *original;         /* the path on the source */
     Skein__DiskImage disk;        /* only `path` is owned; a read-only file counts as a raw image */
     const char *digest;           /* checksum of a read-only file; NULL for a disk */
     const struct host_pool *pool; /* NULL: none */
@@ -397,6 +412,7 @@ static int plan_file(virConnectPtr conn, const struct host_pools *pools,
     empty.format = (char *)"raw";
     empty.attributes = layer->attributes;
     struct copy *copy = copies_add(copies, empty);
+    copy->original = layer->path;
     copy->mib = disk_read_only_file_mib(layer);
     copy->digest = layer->digest != NULL ? layer->digest : NEEDS_DIGEST_PENDING;
     copy->pool = pool;
@@ -548,7 +564,7 @@ static int create_volume(virConnectPtr conn, const struct disk_move *move, const
         choose_preallocation(disk, backing) != SKEIN__PREALLOCATION__PREALLOCATION_NONE;
     _cleanup_pool_ virStoragePoolPtr pool = NULL;
     _cleanup_volume_ virStorageVolPtr volume = NULL;
-    if (libvirt_refresh_pool(conn, copy->pool->xml.name, &pool, err) < 0)
+    if (pool_open_for_creation(conn, copy->pool->xml.name, disk->path, &pool, err) < 0)
         return -(int)err->code;
     unsigned attempts = 0;
     do
@@ -606,6 +622,7 @@ static int plan_image(virConnectPtr conn, const struct host_pools *pools,
                       const Skein__DiskImage *disk, struct copies *copies, struct err *err)
 {
     struct copy *copy = copies_add(copies, disk_describe_dest_image(move, disk, cap));
+    copy->original = disk->logical_volume != NULL ? disk->logical_volume : or_empty(disk->path);
     if (plan_copy(conn, pools, move, copy, err) < 0)
         return -(int)err->code;
     if (!migration_is_verbatim_copy(move->how))
@@ -628,6 +645,32 @@ static int plan_disk(virConnectPtr conn, const struct host_pools *pools,
     return 0;
 }
 
+/* Only a file or a logical volume has an identity that can be proven. */
+static int expect_copies(const struct disk_move *move, const struct copy *copies, size_t n,
+                         struct err *err)
+{
+    _cleanup_(freep) struct expected_copy *expected = xcalloc(n + 1, sizeof *expected);
+    char **paths = xcalloc(n + 1, sizeof *paths);
+    size_t n_expected = 0;
+    bool may_overwrite = inventory_has(move->how->accepted, ITEM_DESTINATION_FILES);
+    for (const struct copy *c = copies; c < copies + n; c++) {
+        if (c->disk.device && !file_record_get(c->disk.path, &(struct file_record){0}))
+            continue;
+        char *real = c->disk.device ? NULL : realpath(c->disk.path, NULL);
+        paths[n_expected] = real != NULL ? real : xstrdup(c->disk.path);
+        expected[n_expected] = (struct expected_copy){
+            .path = paths[n_expected],
+            .original = c->original,
+            .is_uploaded = c->digest != NULL || migration_is_verbatim_copy(move->how),
+            .has_header = text_is(c->disk.format, "qcow2"),
+            .has_old_data = c->preparation == DISK_REUSE && (may_overwrite || c->created)};
+        n_expected++;
+    }
+    int rc = copy_proof_expect(move->vm->uuid, expected, n_expected, err);
+    texts_free(paths, n_expected);
+    return rc;
+}
+
 /* Changes nothing until every disk has passed its checks. */
 static int prepare_all(virConnectPtr conn, const struct host_pools *pools,
                        const Skein__HostCapability *cap, const struct disk_move *move,
@@ -647,10 +690,10 @@ static int prepare_all(virConnectPtr conn, const struct host_pools *pools,
     if (rc == 0)
         rc = kept_disks_wait(vm->uuid, err);
     if (rc == 0)
-        close_earlier_records(move->vm->uuid);
+        disks_close_records(move->vm->uuid);
     for (size_t i = 0; i < n && rc == 0; i++)
         rc = prepare_copy(conn, move, &copies[i], cap, err);
-    return rc;
+    return rc < 0 ? rc : expect_copies(move, copies, n, err);
 }
 
 int disks_prepare(virConnectPtr conn, const struct host_pools *pools,

@@ -1,9 +1,11 @@
 #include "agent/io/libvirt/storage/disks_send.h"
 
+#include "agent/core/base/approved_files.h"
 #include "agent/core/storage/verbatim.h"
 #include "agent/io/host/storage/files.h"
 #include "agent/io/libvirt/host/file_copy.h"
 #include "agent/io/libvirt/host/host_file.h"
+#include "agent/io/libvirt/storage/disks_proof.h"
 #include "proto/base/texts.h"
 
 /* One file to upload. It borrows from the VM's description. */
@@ -53,6 +55,7 @@ static bool is_logical_volume(const struct upload *upload)
 void disks_originals_done(struct disks_originals *originals)
 {
     free(originals->stamps);
+    texts_free(originals->sent, originals->n_sent);
 }
 
 static int add_stamp(struct disks_originals *originals, const struct upload *upload,
@@ -73,8 +76,8 @@ static int add_stamp(struct disks_originals *originals, const struct upload *upl
     return 0;
 }
 
-int disks_check_copies_are_current(virDomainPtr dom, const struct subject *s,
-                                   const struct disks_originals *originals, struct err *err)
+static int check_copies_are_current(virDomainPtr dom, const struct subject *s,
+                                    const struct disks_originals *originals, struct err *err)
 {
     const char *name = s->d.vm->name;
     _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, 0);
@@ -91,6 +94,20 @@ int disks_check_copies_are_current(virDomainPtr dom, const struct subject *s,
             return err_set(err, ERR_CONFLICT, "%s was modified while the disks were being copied",
                            originals->stamps[i].path);
     return 0;
+}
+
+int disks_verify_uploads(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
+                         const struct hv_move *move, const struct disks_originals *originals,
+                         struct err *err)
+{
+    int rc = 0;
+    if (originals->n_sent > 0)
+        rc = disks_proof_verify_uploads(lv, move, originals->sent, originals->n_sent, err);
+    /* A changed original also explains a checksum that differs. */
+    if (migration_is_verbatim_copy(&move->how) &&
+        check_copies_are_current(dom, s, originals, err) < 0)
+        return -(int)err->code;
+    return rc;
 }
 
 /* ---- uploads ---- */
@@ -122,7 +139,7 @@ static bool has_pool_for(virConnectPtr conn, const char *path)
 /* Returns 1 after an upload, and 0 if the destination has not asked for the file. In that case the
  * destination has compared the checksum of its own file, or the VM can do without the file. */
 static int send_read_only_file(const struct file_copy *c, const Skein__DiskLayer *layer,
-                               struct err *err)
+                               const struct hv_move *move, struct err *err)
 {
     uint64_t size = 0;
     if (!has_pool_for(c->there, layer->path))
@@ -136,6 +153,8 @@ static int send_read_only_file(const struct file_copy *c, const Skein__DiskLayer
         return err_set_cause(err, ERR_INCOMPATIBLE, "FILE_DIFFERS",
                              "FILE_DIFFERS: %s has a different size on the destination",
                              layer->path);
+    if (approved_files_check(move->files, move->vm, layer->path, err) < 0)
+        return -(int)err->code;
     return file_copy_fill(c, layer->path, layer->path, err) < 0 ? -(int)err->code : 1;
 }
 
@@ -152,16 +171,23 @@ static int record_sent_file(virDomainPtr dom, const struct subject *s,
         return -(int)err->code;
     if (user != NULL)
         return 0;
-    return disks_record_original(move, layer->path, FILE_KIND_OLD_DISK, "", layer->path, err);
+    return disks_record_original(move, layer->path, FILE_KIND_OLD_DISK,
+                                 disks_find_reason_in_plan(s, move, layer->path), layer->path, err);
 }
 
 static int send_one(const struct file_copy *c, virDomainPtr dom, const struct subject *s,
-                    const struct upload *upload, const struct hv_move *move, struct err *err)
+                    const struct upload *upload, const struct hv_move *move,
+                    struct disks_originals *originals, struct err *err)
 {
-    if (upload->layer == NULL)
+    if (upload->layer == NULL) {
+        strings_add(&originals->sent, &originals->n_sent, upload->path);
         return send_image(c, virDomainGetConnect(dom), upload, err);
-    int sent = send_read_only_file(c, upload->layer, err);
-    return sent <= 0 ? sent : record_sent_file(dom, s, upload->layer, move, err);
+    }
+    int sent = send_read_only_file(c, upload->layer, move, err);
+    if (sent <= 0)
+        return sent;
+    strings_add(&originals->sent, &originals->n_sent, upload->path);
+    return record_sent_file(dom, s, upload->layer, move, err);
 }
 
 int disks_send(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
@@ -185,7 +211,7 @@ int disks_send(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
     const struct file_copy copy = {lv, move->uuid, peer.conn};
     file_copy_expect(&copy, bytes);
     for (const struct upload *u = uploads.items; u < uploads.items + uploads.n; u++)
-        if (send_one(&copy, dom, s, u, move, err) < 0)
+        if (send_one(&copy, dom, s, u, move, ret, err) < 0)
             return err_wrap(err, "cannot send a file of VM %s to %s", move->vm, move->to);
     return 0;
 }

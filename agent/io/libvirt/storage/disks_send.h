@@ -5,22 +5,24 @@
 
 #include "agent/io/libvirt/storage/disks.h"
 
-/* The state of a shut-off VM's files before they were copied. */
 struct disks_originals {
-    struct file_record *stamps; /* sealed, but not stored */
+    struct file_record *stamps; /* of a shut-off VM's files before the copy; not stored */
     size_t n, cap;
+    char **sent; /* the paths of the files that were uploaded */
+    size_t n_sent;
 };
 
 void disks_originals_done(struct disks_originals *originals);
 
-/* Uploads the files, and records each read-only file that the source may delete afterwards. Fills
- * *ret if the VM is shut off. */
+/* Uploads the files, and records each read-only file that the source may delete afterwards. */
 int disks_send(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
                const struct hv_move *move, struct disks_originals *ret, struct err *err);
 
-/* Call this last before the definition of a shut-off VM moves. Returns ERR_CONFLICT if the VM has
- * been started or edited since `s` was read, or if one of its files has changed. */
-int disks_check_copies_are_current(virDomainPtr dom, const struct subject *s,
-                                   const struct disks_originals *originals, struct err *err);
+/* Call this last before the VM moves. Waits for the destination's proof of the uploaded files.
+ * Returns ERR_CONFLICT if a shut-off VM has been started or edited since `s` was read, or if one of
+ * its files has changed. */
+int disks_verify_uploads(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
+                         const struct hv_move *move, const struct disks_originals *originals,
+                         struct err *err);
 
 #endif

@@ -142,7 +142,7 @@ static void only_these_jobs_need_no_signature(void **state _unused_)
 {
     static const enum hv_kind free_kinds[] = {
         HV_OBSERVE,  HV_LOOK,     HV_LOOK_REMOTE, HV_PRECHECK,   HV_EXAMINE, HV_BASELINE,
-        HV_PROGRESS, HV_DESCRIBE, HV_DISK_LOOK,   HV_DEFINITION, HV_CLOSE};
+        HV_PROGRESS, HV_DESCRIBE, HV_DISK_LOOK,   HV_DEFINITION, HV_CLOSE,   HV_PROVE};
 
     for (enum hv_kind kind = 0; kind < HV_KINDS; kind++) {
         bool runs = RUN(.kind = kind, .fence = fence(FENCE_OP_OFF), .move.to = "hv2",

@@ -169,22 +169,24 @@ static void a_result_keeps_its_members(void **state _unused_)
 {
     static const struct hv_findings findings = {{{"CODE", true, "evidence", "remedy"}}, 1};
     static struct hv_result decoded;
-    static struct hv_result result = {
-        .err = {ERR_TLS, "message", "CAUSE"},
-        .clock = {1, -2, 3, NULL},
-        .hung_mount = "/mnt",
-        .seen = {true, SKEIN__VM_STATE__VM_PAUSED, true, true, true, 4, "backup", true, "user"},
-        .progress = {true, true, true, 5, 6, 7, 8, UINT64_MAX, 10, 11, 12, 13},
-        .stats = {14, 15, 16},
-        .disk = {true, HV_DISK_WHOLE, "/disk", 17, 18},
-        .fence = {true, true, "alive", NULL},
-        .obstacle = "OBSTACLE"};
+    static struct hv_result result = {.err = {ERR_TLS, "message", "CAUSE"},
+                                      .clock = {1, -2, 3, NULL},
+                                      .hung_mount = "/mnt",
+                                      .seen = {true, SKEIN__VM_STATE__VM_PAUSED, true, true, true,
+                                               4, "backup", true, true, "user"},
+                                      .progress = {true, true, true, 5, 6, 7, 8, UINT64_MAX, 10, 11,
+                                                   12, 13, SKEIN__COPY_STAGE__COPY_WRITTEN, 19},
+                                      .stats = {14, 15, 16},
+                                      .disk = {true, HV_DISK_WHOLE, "/disk", 17, 18},
+                                      .fence = {true, true, "alive", NULL},
+                                      .obstacle = "OBSTACLE"};
     result.detail = codec_new_message(&skein__host_detail__descriptor);
     result.vm = codec_new_message(&skein__vm_detail__descriptor);
     result.definition = codec_new_message(&skein__vm_definition__descriptor);
     result.fence.devices = codec_new_message(&skein__fence_report__descriptor);
     result.findings = xmemdup(&findings, sizeof findings);
     result.address_seal = xstrdup("seal");
+    result.proof = codec_new_message(&skein__copy_proof__descriptor);
     baseline_add(&result.baseline, "def", "name", "vm1");
 
     _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply =

@@ -212,6 +212,16 @@ struct world {
         bool arrived;         /* as the last HV_TRANSFER said */
         unsigned failures;    /* so many more HV_TRANSFER calls fail */
     } transfer;
+
+    struct {
+        bool is_awaited;                     /* the source has originals */
+        bool is_unsupported;                 /* the destination's hypervisor gives no proof */
+        Skein__CopyVerdict writing, arrived; /* its verdicts at these stages */
+        unsigned n_taken;                    /* HV_TAKE_PROOF calls ... */
+        Skein__CopyVerdict taken;            /* ... and the verdict of the last one */
+    } proof;
+
+    const char *running_reason; /* of a VM that runs; NULL: none */
 };
 
 static inline uint64_t rnd(struct world *w)

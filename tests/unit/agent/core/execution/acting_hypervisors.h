@@ -166,6 +166,9 @@ static inline void hv_look(const struct world *w, const struct dom *d, struct hv
     r->seen = (struct hv_seen){
         .present = d->present, .state = d->state, .persistent = d->persistent, .job = d->job};
     r->seen.transfer_pending = w->transfer.pending;
+    r->seen.awaits_proof = w->proof.is_awaited;
+    if (d->state == SKEIN__VM_STATE__VM_RUNNING && w->running_reason != NULL)
+        snprintf(r->seen.reason, sizeof r->seen.reason, "%s", w->running_reason);
     if (d->backup)
         snprintf(r->seen.job_name, sizeof r->seen.job_name, HV_JOB_BACKUP);
     if (d->job && !w->silent_on_age)
@@ -369,6 +372,8 @@ static inline void hv_evaluate(struct world *w, struct host *h, const struct hv_
                                            .remaining_mib = w->vm_mib / 2,
                                            .transferred_mib = (uint64_t)w->now / 1000};
         r->progress.tls_records = w->tls_records;
+        if (w->proof.is_awaited)
+            r->progress.copy_stage = SKEIN__COPY_STAGE__COPY_WRITING;
         if (w->advances_until != 0) {
             r->progress.running = true;
             r->progress.remaining_mib = 1 + (uint64_t)MAX(w->advances_until - w->now, 0) / 1000;
@@ -407,6 +412,19 @@ static inline void hv_evaluate(struct world *w, struct host *h, const struct hv_
             w->transfer.failures--;
             err_set(&r->err, ERR_HYPERVISOR, "cannot redefine a checkpoint");
         }
+        break;
+    case HV_PROVE:
+        if (w->proof.is_unsupported)
+            break;
+        r->proof = codec_new_message(&skein__copy_proof__descriptor);
+        CODEC_SET(r->proof, verdict,
+                  job->move.copy_stage == SKEIN__COPY_STAGE__COPY_ARRIVED ? w->proof.arrived
+                                                                          : w->proof.writing);
+        break;
+    case HV_TAKE_PROOF:
+        w->proof.n_taken++;
+        w->proof.taken = job->proof->verdict;
+        w->proof.is_awaited = false;
         break;
     case HV_HANDOVER:
         hv_handover(w, h->index, vm, &job->move);

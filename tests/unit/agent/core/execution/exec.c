@@ -1,4 +1,5 @@
 /* The whole acting side under random schedules, and each journal write as a place to die. */
+#include "agent/core/base/copy_verdict.h"
 #include "agent/core/execution/action.h"
 #include "agent/core/execution/rekey_guard.h"
 #include "tests/unit/agent/core/execution/acting_world.h"
@@ -298,6 +299,10 @@ static void lost_image_needs_an_operator_until_it_is_saved(void **state _unused_
     run(&w, EXEC_WATCH_EVERY + 5000);
     assert_int_equal(a->state, EXEC_NEEDS_OPERATOR);
     w.has_verified_image = true;
+    w.running_reason = "booted"; /* on another file */
+    run(&w, EXEC_WATCH_EVERY + 5000);
+    assert_int_equal(a->state, EXEC_NEEDS_OPERATOR);
+    w.running_reason = HV_REASON_MIGRATED;
     run(&w, EXEC_WATCH_EVERY + 5000);
     assert_int_equal(a->state, EXEC_DONE);
     world_done(&w);
@@ -313,6 +318,7 @@ static void lost_image_needs_no_confirmation(void **state _unused_)
     w.silent_on_cards = w.fate_forced = true;
     w.force_fate = FATE_MOVES_SAYS_FAILED;
     w.error_cause = CAUSE_LOST_IMAGE;
+    w.running_reason = HV_REASON_MIGRATED;
     run(&w, 2000);
     world_begin(&w);
     run(&w, 60000);
@@ -323,6 +329,63 @@ static void lost_image_needs_no_confirmation(void **state _unused_)
     w.has_verified_image = true;
     run(&w, EXEC_WATCH_EVERY + 5000);
     assert_int_equal(action_of(&w, 1)->state, EXEC_DONE);
+    world_done(&w);
+}
+
+static const struct action *copy_disks(struct world *w, Skein__CopyVerdict writing,
+                                       Skein__CopyVerdict arrived)
+{
+    w->fate_forced = true;
+    w->force_fate = FATE_MOVES;
+    w->proof.is_awaited = true;
+    w->proof.writing = writing;
+    w->proof.arrived = arrived;
+    run(w, 2000);
+    world_begin(w);
+    run(w, 30000);
+    return action_of(w, 1);
+}
+
+static void originals_wait_for_the_proof(void **state _unused_)
+{
+    struct world w;
+    world_init(&w, 1);
+    const struct action *a = copy_disks(&w, COPY_VERDICT(INTACT), COPY_VERDICT(PENDING));
+    assert_int_equal(a->state, EXEC_SETTLE);
+    assert_int_equal(w.proof.n_taken, 0);
+    w.proof.arrived = COPY_VERDICT(INTACT);
+    run(&w, 5000);
+    assert_int_equal(a->state, EXEC_DONE);
+    assert_int_equal(w.proof.n_taken, 1);
+    assert_int_equal(w.proof.taken, COPY_VERDICT(INTACT));
+    world_done(&w);
+}
+
+static void originals_stay_without_a_proof(void **state _unused_)
+{
+    struct world w;
+    world_init(&w, 1);
+    w.proof.is_unsupported = true;
+    const struct action *a = copy_disks(&w, COPY_VERDICT(INTACT), COPY_VERDICT(INTACT));
+    assert_int_equal(a->state, EXEC_DONE);
+    assert_int_equal(w.proof.taken, COPY_VERDICT(UNPROVEN));
+    assert_non_null(strstr(a->record->message, "the original disks stay"));
+    world_done(&w);
+}
+
+static void damaged_copy_never_succeeds(void **state _unused_)
+{
+    struct world w;
+    world_init(&w, 1);
+    w.becomes = "virtio";
+    w.becomes_kind = "def";
+    w.has_verified_image = true; /* QEMU has the truncated file open */
+    w.running_reason = HV_REASON_MIGRATED;
+    const struct action *a = copy_disks(&w, COPY_VERDICT(INTACT), COPY_VERDICT(DAMAGED));
+    run(&w, (msec)3 * EXEC_WATCH_EVERY);
+    assert_int_equal(a->state, EXEC_NEEDS_OPERATOR);
+    assert_string_equal(a->record->cause, CAUSE_DAMAGED_COPY);
+    assert_int_equal(w.proof.taken, COPY_VERDICT(DAMAGED));
     world_done(&w);
 }
 
@@ -740,6 +803,9 @@ int main(void)
         cmocka_unit_test(what_is_not_compared_still_needs_an_operator),
         cmocka_unit_test(lost_image_needs_an_operator_until_it_is_saved),
         cmocka_unit_test(lost_image_needs_no_confirmation),
+        cmocka_unit_test(originals_wait_for_the_proof),
+        cmocka_unit_test(originals_stay_without_a_proof),
+        cmocka_unit_test(damaged_copy_never_succeeds),
         cmocka_unit_test(a_vm_gets_its_disks_back_before_its_move_ends),
         cmocka_unit_test(cancel_works_in_every_state),
         cmocka_unit_test(a_migration_at_the_tls_budget_is_repeated_in_parallel),

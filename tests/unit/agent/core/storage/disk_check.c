@@ -1,6 +1,7 @@
 /* Which disks may be copied, and onto which files. */
 #include "tests/lib/test.h"
 
+#include "agent/core/base/approved_files.h"
 #include "agent/core/storage/disk_check.h"
 #include "proto/base/util.h"
 
@@ -500,6 +501,35 @@ static void a_verbatim_copy_needs_every_file(void **state _unused_)
     assert_string_equal(check(&f), "DISK_NO_POOL");
 }
 
+static char *approve(const char *path, bool is_deleted)
+{
+    json_t *list = json_pack("[{s:s, s:b}]", "path", path, "deleted", is_deleted);
+    char *files = approved_files_read(list);
+    json_decref(list);
+    return files;
+}
+
+static void the_plan_bounds_the_files(void **state _unused_)
+{
+    struct fixture f;
+    struct err err;
+    init(&f);
+    const struct disk_move move = {&f.vm, &f.how, "hv2", NULL};
+    _cleanup_(freep) char *deleted = approve(PATH, true);
+    _cleanup_(freep) char *kept = approve(PATH, false);
+    _cleanup_(freep) char *other = approve(PATH ".old", true);
+    assert_ok(disk_check_approved(&move, deleted, &err), &err);
+    assert_ok(disk_check_approved(&move, kept, &err), &err);
+    assert_true(approved_files_may_delete(deleted, PATH));
+    assert_false(approved_files_may_delete(kept, PATH));
+    assert_int_equal(disk_check_approved(&move, other, &err), -ERR_CONFLICT);
+    assert_int_equal(disk_check_approved(&move, NULL, &err), -ERR_CONFLICT);
+    assert_non_null(strstr(err.msg, "does not list " PATH));
+    f.vm.n_disks = 0;
+    assert_int_equal(disk_check_approved(&move, deleted, &err), -ERR_CONFLICT);
+    assert_non_null(strstr(err.msg, "no longer uses " PATH));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -524,6 +554,7 @@ int main(void)
         cmocka_unit_test(pool_moves),
         cmocka_unit_test(a_verbatim_copy_loses_nothing_and_overwrites_nothing),
         cmocka_unit_test(a_verbatim_copy_needs_every_file),
+        cmocka_unit_test(the_plan_bounds_the_files),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
