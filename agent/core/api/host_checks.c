@@ -126,17 +126,6 @@ static void gather_differences(const struct api_context *c, json_t *groups)
     }
 }
 
-static void gather_outdated(const struct api_context *c, json_t *groups)
-{
-    bool has_values = settings_count(c->step->conf->settings) > 0;
-    for (size_t i = 0; has_values && i < view_count(c->view); i++) {
-        const struct view_host *h = view_at(c->view, i);
-        if (is_current(c, h) && checks_of(c, h) == NULL)
-            gather(groups, health_check(CHECK_SETTINGS_DIFFER), "version", h->name,
-                   "the agent ignores the cluster settings; upgrade the agent");
-    }
-}
-
 json_t *api_show_config(const struct api_context *c)
 {
     const char *shown = c->step->conf->shown_settings;
@@ -211,7 +200,6 @@ void api_check_hosts_reports(const struct api_context *c, json_t *health)
     _cleanup_json_ json_t *groups = json_object();
     gather_reported(c, groups);
     gather_differences(c, groups);
-    gather_outdated(c, groups);
     JSON_EACH_MEMBER (key, group, groups) {
         json_array_append_new(health, group_finding(group));
         health_set_extent(health, json_object_size(json_object_get(group, "hosts")));

@@ -16,6 +16,7 @@
 #include "agent/core/api/status_definitions.h"
 #include "agent/core/api/stopped_vms.h"
 #include "agent/core/api/thermal_health.h"
+#include "agent/core/api/upgrade_status.h"
 #include "agent/core/api/vm_count.h"
 #include "agent/core/arbiter/approval_rules.h"
 #include "agent/core/execution/voter_wake.h"
@@ -580,6 +581,7 @@ json_t *api_status(const struct api_context *c)
         put_world(c, o);
     json_object_set_new(o, "voters", voters_json(c, health));
     json_object_set_new(o, "versions", agent_versions_count(c->view));
+    api_put_upgrade(c, o, health);
     put_hosts(c, o, health);
     /* A former voter keeps the state that it last had, whose findings would never end. */
     _cleanup_json_ json_t *outdated = json_array();
@@ -615,9 +617,10 @@ json_t *api_status(const struct api_context *c)
 json_t *api_merge_status(const struct api_context *c, const json_t *planner, const char *why)
 {
     static const char *const theirs[] = {
-        "plans",       "waiting",    "running",           "in_flight", "last_plan",  "policies",
-        "idle_reason", "freezes",    "managed_elsewhere", "roll",      "one_person", "ha",
-        "site_drains", "site_links", "site_warnings",     "vms",       "versions"};
+        "plans",      "waiting",     "running",        "in_flight",         "last_plan",
+        "policies",   "idle_reason", "freezes",        "managed_elsewhere", "roll",
+        "one_person", "ha",          "site_drains",    "site_links",        "site_warnings",
+        "vms",        "versions",    "cluster_version"};
     json_t *own = api_status(c);
     if (planner == NULL) {
         json_object_set_new(own, "idle_reason", json_string(why));

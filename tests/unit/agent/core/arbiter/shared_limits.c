@@ -76,10 +76,32 @@ static void every_kind_keeps_its_reserve(void)
     assert_int_equal(total, 96);
 }
 
+/* The reserve of its kind is in use, and requests fill the routine room. */
+static void urgent_work_replaces_a_waiting_request(void)
+{
+    WITH_WORLD(2);
+    fill_with_requests(&w, ROUTINE_PLANS_MAX);
+    const struct plan *last_request = newest(&w);
+    size_t reserve = work_get(WORK_SAFETY)->reserved_plans;
+    for (size_t i = 0; i < reserve; i++) {
+        const struct plan *p =
+            add_approved_plan(&w, "other", WORK_SAFETY, &(struct test_move){0, 2, "hv1", "hv3"}, 1);
+        start_plan(&w, p);
+        command_plan(&w, "pause", p);
+    }
+    want(&w, 1, &(struct test_move){0, 1, "hv2", "hv4"}, 1);
+    RUN_UNTIL(&w, 30000, text_is(newest(&w)->body->policy, "alpha"));
+    assert_string_equal(newest(&w)->body->policy, "alpha");
+    assert_int_equal(last_request->state, S(SUPERSEDED));
+    assert_non_null(strstr(last_request->reason, "is more urgent"));
+    assert_int_equal(count_open_plans(&w), ROUTINE_PLANS_MAX + reserve);
+}
+
 static void test_plans(void)
 {
     requests_leave_room_for_a_policy(64);
     every_kind_keeps_its_reserve();
+    urgent_work_replaces_a_waiting_request();
 }
 
 /* ---- the tables that signed commands fill ---- */
