@@ -172,7 +172,8 @@ static void restore_during_cancelled_update(struct sim *s)
 {
     start_long_update(s);
     EXPECT(s, all_try_command(s, "roll-cancel"));
-    send_for_hosts(s, "restore", HV4);
+    EXPECT(s, !try_for_hosts(s, "restore", HV4));
+    force_for_hosts(s, "restore", HV4);
     EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_ROLL_STOPPED"));
     EXPECT(s, !resume_update(s, false));
     EXPECT(s, all_try_command(s, "roll-cancel"));

@@ -129,7 +129,9 @@ static int check_no_script_runs(const struct api_context *c, const struct admin_
         if (!state_roll_script_may_run(c->state, host))
             continue;
         enum host_condition condition = reports_judge_by_name(c->view, c->state, c->step, host);
-        if (condition == CONDITION_OFF || condition == CONDITION_ASLEEP)
+        bool is_off = condition == CONDITION_OFF || condition == CONDITION_ASLEEP;
+        /* A removed host counts as off, but a removal stops only its agent. */
+        if (is_off && !state_host_is_removed(c->state, host))
             continue;
         return err_set(
             err, ERR_CONFLICT,
