@@ -57,7 +57,7 @@ set_tests_properties(lint.style PROPERTIES COST 25) # begun early: a long one
 set_tests_properties(lint.tidy PROPERTIES LABELS "lint;slow" COST 600 TIMEOUT 3600)
 set_tests_properties(lint.workflows PROPERTIES LABELS "lint;slow") # downloads actionlint
 
-foreach(room sim lua fuzz e2e bench)
+foreach(room compat sim lua fuzz e2e bench)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${room}/CMakeLists.txt)
         add_subdirectory(${room})
     endif()

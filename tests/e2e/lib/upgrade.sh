@@ -40,7 +40,8 @@ start_released_cluster() {
     check "machines start" machines up desk $HOSTS
     check "they have the released packages" together "desk $HOSTS" install_release
     # shellcheck disable=SC2086
-    check "the cluster is set up" skein setup --yes --ha $HOSTS
+    check "the cluster is set up" skein setup --yes $HOSTS
+    check "high availability is enabled" wait_until 20 skein ha enable --yes
     for host in $HOSTS; do add_machine_bmc "$host" ipmi 623; done
     on desk sh -c 'echo lab-secret >/root/bmc-password'
     check "the BMCs are added" skein bmc add --yes --fence --user fencer --password-file /root/bmc-password \
@@ -48,7 +49,7 @@ start_released_cluster() {
     for host in $HOSTS; do check "the BMC of $host passes its drill" drill_fence_device "$host"; done
     : >"$WORK/switched"
     check "two guests run" eval 'machines guest hv1 web1 && machines guest hv2 web2'
-    check "and are protected" wait_until 30 shows '[.vms[] | select(.protected and .state == "running")] | length == 2' ha status
+    check "and are protected" wait_until 30 shows '[.vms[] | select(.protected and .availability == "running")] | length == 2' ha status
 }
 
 # The ID of a QEMU process changes if its guest restarts or migrates.
@@ -59,5 +60,5 @@ check_undisturbed() {
     check "no guest has stopped" eval 'guest_processes | diff "$WORK/guests" -'
     check "no host was fenced" fails grep off "$WORK/switched"
     check "both guests are still protected" wait_until 30 \
-        shows '[.vms[] | select(.protected and .state == "running")] | length == 2' ha status
+        shows '[.vms[] | select(.protected and .availability == "running")] | length == 2' ha status
 }
