@@ -173,6 +173,13 @@ function Context:date(zone, time) end
 ---@return boolean?, string?
 function Context:during(windows, zone, time) end
 
+---Return the times at which the windows next open and next close, or nil if they never close.
+---@param windows string as for `during`
+---@param zone? string a time zone, such as "Europe/Berlin" or "+02:00" (default: "UTC")
+---@param time? seconds a Unix time (default: c.now)
+---@return seconds?, seconds?
+function Context:next_window(windows, zone, time) end
+
 ---Request a migration in `plan`.
 ---@param vm skein.Vm
 ---@param hosts skein.Host|skein.Hosts|string|table a host, a host's name, or a list of these
@@ -192,7 +199,7 @@ function Context:standby(hosts, why, ...) end
 ---@return boolean # whether any of the hosts qualifies
 function Context:wake(hosts, why, ...) end
 
----In `plan`, request that running VMs shut down. Each VM needs the tag `power_policy` with the policy's name.
+---In `plan`, request that running VMs shut down. The tag `power_policy` of each VM must list the policy. A VM that a user has started against the policy keeps running.
 ---@param vms skein.Vm|skein.Vms|table a VM, or a list of VMs
 ---@param why? string a format for string.format
 ---@return boolean # whether any of the VMs qualifies
@@ -203,6 +210,11 @@ function Context:stop(vms, why, ...) end
 ---@param why? string a format for string.format
 ---@return boolean # whether any of the VMs qualifies
 function Context:start(vms, why, ...) end
+
+---In `plan`, say when the policy will stop a running VM, or start a VM that it has stopped. `skein why` shows the time, and no optimising policy copies a disk shortly before the stop.
+---@param vm skein.Vm
+---@param time seconds a Unix time
+function Context:announce(vm, time) end
 
 ---With api 2, return a day of an external value, such as "external.price".
 ---@param what string

@@ -148,6 +148,8 @@ static int verify_signatures(struct check *c, const Skein__VmDetail *vm, struct 
     snprintf(grant->move.vm, sizeof grant->move.vm, "%s", move->vm);
     snprintf(grant->move.to, sizeof grant->move.to, "%s", grant->is_source ? move->to : move->from);
     c->job->files = copy_or_null(move->files);
+    if (move->type == PLAN_SHUTDOWN)
+        grant->move.autostart = plan_move_is_policy_power(body, move);
     if (c->job->kind != HV_START)
         return 0;
     return take_start(c, body, move, &verdict, err);

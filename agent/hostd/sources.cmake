@@ -34,6 +34,7 @@ take_sources(skein_hostd_shared skein_planner_core
     planner/core/model/network.c
     planner/core/model/cpu_list.c
     planner/core/model/defects.c
+    planner/core/model/power_policies.c
     planner/core/model/rekey.c
     planner/core/model/site_map.c
     planner/core/model/storage_rule.c
@@ -264,6 +265,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/storage/rbd_watch.c
     agent/io/libvirt/storage/snapshot_files.c
     agent/io/libvirt/storage/writers.c
+    agent/io/libvirt/vm/autostart.c
     agent/io/libvirt/vm/backup.c
     agent/io/libvirt/vm/contents.c
     agent/io/libvirt/vm/definition.c

@@ -156,10 +156,15 @@ static int start(struct world *w, size_t host, const Skein__SimStart *request, b
 
 /* These requests contain only a VM's UUID, so the same union member is used to read all of them. */
 static const Skein__SimRequest__KindCase uuid_requests[] = {
-    SKEIN__SIM_REQUEST__KIND_LOOK,     SKEIN__SIM_REQUEST__KIND_PROGRESS,
-    SKEIN__SIM_REQUEST__KIND_ABORT,    SKEIN__SIM_REQUEST__KIND_POSTCOPY,
-    SKEIN__SIM_REQUEST__KIND_SHUTDOWN, SKEIN__SIM_REQUEST__KIND_SUSPEND,
-    SKEIN__SIM_REQUEST__KIND_FORGET,   SKEIN__SIM_REQUEST__KIND_TIDY};
+    SKEIN__SIM_REQUEST__KIND_LOOK,
+    SKEIN__SIM_REQUEST__KIND_PROGRESS,
+    SKEIN__SIM_REQUEST__KIND_ABORT,
+    SKEIN__SIM_REQUEST__KIND_POSTCOPY,
+    SKEIN__SIM_REQUEST__KIND_SHUTDOWN,
+    SKEIN__SIM_REQUEST__KIND_SUSPEND,
+    SKEIN__SIM_REQUEST__KIND_FORGET,
+    SKEIN__SIM_REQUEST__KIND_TIDY,
+    SKEIN__SIM_REQUEST__KIND_SHUTDOWN_FOR_POLICY};
 
 static int ask_host(struct world *w, size_t host, const Skein__SimRequest *r,
                     Skein__SimReply *reply, uint64_t *ret_migration, struct err *err)
@@ -200,6 +205,8 @@ static int ask_host(struct world *w, size_t host, const Skein__SimRequest *r,
         return world_postcopy(w, host, r->postcopy, err);
     case SKEIN__SIM_REQUEST__KIND_SHUTDOWN:
         return world_stop(w, host, r->shutdown, "shut down", err);
+    case SKEIN__SIM_REQUEST__KIND_SHUTDOWN_FOR_POLICY:
+        return world_stop_for_policy(w, host, r->shutdown_for_policy, err);
     case SKEIN__SIM_REQUEST__KIND_SUSPEND:
         return world_stop(w, host, r->suspend, "saved", err);
     case SKEIN__SIM_REQUEST__KIND_DESCRIBE:

@@ -80,6 +80,8 @@ void domain_set(struct world *w, struct domain *d, Skein__VmState state, const c
 {
     d->state = state;
     d->reason = reason;
+    if (state == SKEIN__VM_STATE__VM_RUNNING)
+        d->guest->is_autostart_suspended = false;
     world_changed(w, d->host);
 }
 
@@ -152,9 +154,10 @@ static void host_boot(struct world *w, struct host *h)
 {
     h->power = POWER_ON;
     h->silent = false;
+    h->n_boots++;
     for (size_t i = 0; i < h->n_domains; i++) {
         struct domain *d = h->domains[i];
-        if (!d->guest->detail->autostart || is_locked(d->guest))
+        if (!d->guest->detail->autostart || d->guest->is_autostart_suspended || is_locked(d->guest))
             continue;
         d->guest->starts++;
         domain_set(w, d, SKEIN__VM_STATE__VM_RUNNING, "booted");

@@ -109,6 +109,8 @@ int world_postcopy(struct world *w, size_t host, const char *uuid, struct err *e
 int world_abort(struct world *w, size_t host, const char *uuid, struct err *err);
 /* Its guests obey at once. reason: "shut down", "saved"; borrowed, for ever. */
 int world_stop(struct world *w, size_t host, const char *uuid, const char *reason, struct err *err);
+/* Also suspends the autostart of the guest until it runs again. */
+int world_stop_for_policy(struct world *w, size_t host, const char *uuid, struct err *err);
 /* definition: domain XML, or NULL for a VM that is defined on the host. *ret is the caller's. */
 int world_describe(const struct world *w, size_t host, const char *uuid, const char *definition,
                    Skein__VmDetail **ret, struct err *err);

@@ -590,6 +590,14 @@ int world_stop(struct world *w, size_t host, const char *uuid, const char *reaso
     return 0;
 }
 
+int world_stop_for_policy(struct world *w, size_t host, const char *uuid, struct err *err)
+{
+    if (world_stop(w, host, uuid, "shut down", err) < 0)
+        return -(int)err->code;
+    domain_find(w->hosts[host], uuid)->guest->is_autostart_suspended = true;
+    return 0;
+}
+
 int world_abort(struct world *w, size_t host, const char *uuid, struct err *err)
 {
     struct migration *m = leaving(w, host, uuid);

@@ -33,6 +33,7 @@ struct api_client {
     Skein__SimFate fate;    /* of its next migration */
     double demand, used;    /* cores, now */
     uint32_t starts;
+    bool is_autostart_suspended;
     bool given_up;  /* its last definition was removed, or it was transient and its host failed */
     msec last_move; /* wall clock of the world; 0: never */
 
@@ -80,7 +81,8 @@ struct host {
 
     enum power power;
     msec boot_ms, boot_until;
-    bool silent; /* switched off without a word */
+    uint64_t n_boots; /* since the world was made */
+    bool silent;      /* switched off without a word */
     bool hung, loses_events, disk_full, unmounted, unlinked;
 
     double demand, used, watts;  /* now */

@@ -262,13 +262,25 @@ static bool may_switch_vms(const struct checker *c)
     return json_path_equals(c->body, "class", "safety");
 }
 
+/* Returns true if a list such as "a, b" has this item. */
+static bool lists_policy(const char *list, const char *policy)
+{
+    while (*list != '\0') {
+        size_t len = strcspn(list, ", ");
+        if (len == strlen(policy) && strncmp(list, policy, len) == 0)
+            return true;
+        list += MAX(len, (size_t)1);
+    }
+    return false;
+}
+
 /* Does the VM's tag allow the plan's policy to shut the VM down? */
 static bool policy_may_stop(const struct checker *c, const json_t *vm)
 {
     const char *policy = text_of(json_object_get(c->body, "policy"), "name");
     if (policy[0] == '\0' || !(may_switch_vms(c) || is_emergency(c)))
         return false;
-    return strcmp(text_of(json_object_get(vm, "tags"), "power_policy"), policy) == 0;
+    return lists_policy(text_of(json_object_get(vm, "tags"), "power_policy"), policy);
 }
 
 /* A VM that cannot leave is stopped where it is: only a drain's own order says so. It goes on

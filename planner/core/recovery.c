@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "planner/core/constraints/arriving.h"
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/model/fitness.h"
 #include "planner/core/plan/applied.h"
@@ -16,12 +17,14 @@ struct search {
     const struct recovery_problem *p;
     struct model *m; /* a copy of the model, in which hosts are woken tentatively */
     bool *failed;    /* [n_vms] */
+    struct arriving arriving;
 };
 
 static void search_done(struct search *x)
 {
     model_free(x->m);
     free(x->failed);
+    arriving_done(&x->arriving);
 }
 
 void recovery_done(struct recovery *r)
@@ -52,6 +55,7 @@ static void search_init(struct search *x, const struct recovery_problem *p)
     x->p = p;
     x->m = applied_new(p->model, NULL);
     x->m->is_automatic = true; /* for the migrations that make room */
+    arriving_init(x->m, &x->arriving);
     x->failed = xcalloc((size_t)x->m->n_vms + 1, sizeof *x->failed);
     for (int i = 0; i < p->n_sources; i++) {
         struct model_host *host = &x->m->hosts[p->sources[i]];
@@ -132,17 +136,34 @@ void recovery_explain_why_vm_stays_down(const struct recovery *r, int vm, struct
 
 /* ---- restarts without migrations, on running hosts and on woken hosts ---- */
 
+static void judge_restart(void *ctx, int vm, int host, struct planner_verdict *ret)
+{
+    const struct search *x = ctx;
+    struct fit_refusal why;
+    *ret = (struct planner_verdict){0};
+    if (x->p->judge != NULL)
+        x->p->judge(x->p->judge_ctx, vm, host, ret);
+    if (ret->reject || x->arriving.n_vms == 0)
+        return;
+    if (arriving_check_rules(&x->arriving, vm, host, &why) == FIT_OK)
+        return;
+    ret->reject = true;
+    snprintf(ret->code, sizeof ret->code, "%s", fit_code_name(why.code));
+    snprintf(ret->message, sizeof ret->message, "%s", why.message);
+}
+
 static struct planner_problem restart_problem(const struct search *x)
 {
+    bool needs_judge = x->p->judge != NULL || x->arriving.n_vms > 0;
     return (struct planner_problem){.model = x->m,
                                     .mode = PLANNER_RESTART,
                                     .fitness.need = NEED_EMERGENCY,
                                     .now = x->m->taken_at,
                                     .sources = x->p->sources,
                                     .n_sources = x->p->n_sources,
-                                    .judge = x->p->judge,
+                                    .judge = needs_judge ? judge_restart : NULL,
                                     .judge_only_filters = !x->p->ranks,
-                                    .judge_ctx = x->p->judge_ctx,
+                                    .judge_ctx = (void *)x,
                                     .seed = x->m->seed};
 }
 
@@ -234,9 +255,7 @@ static bool would_enter_hot_air(const struct search *x, int vm, int host)
 static void judge_room_making(void *ctx, int vm, int host, struct planner_verdict *ret)
 {
     const struct search *x = ctx;
-    *ret = (struct planner_verdict){0};
-    if (x->p->judge != NULL)
-        x->p->judge(x->p->judge_ctx, vm, host, ret);
+    judge_restart(ctx, vm, host, ret);
     if (!ret->reject && fit_compatible(x->m, vm, host, false, NULL) != FIT_OK) {
         ret->reject = true;
         snprintf(ret->code, sizeof ret->code, "%s", fit_code_name(FIT_LOCAL_DISK));

@@ -4,7 +4,7 @@
 local P = policy { name = "on_battery", api = 2, class = "safety", cooldown = "0s" }
 
 function P.allow(c, vm, host)
-    if host == vm.host and vm.tags.power_policy == "shed_load" then return true end -- shed_load shuts it down
+    if host == vm.host and (vm.tags.power_policy or ""):find("shed_load", 1, true) then return true end -- shed_load shuts it down
     if host.external.on_battery == 1 then return false, "the host runs on battery" end
     return true
 end

@@ -203,14 +203,21 @@ struct all_host {
     msec relief_ms, voter_ms, listing_ms, finding_ms;
 };
 
+/* A shutdown by a drain with the fallback "restart", after which the VM has to start again. */
+enum all_drain_stop { DRAIN_STOP_NONE, DRAIN_STOP_PERMITTED, DRAIN_STOP_DONE };
+
 struct all_vm {
     enum all_vm_kind kind;
-    bool is_spare;       /* it is shut off from the start */
-    bool is_unborn;      /* a user creates it later */
-    bool is_deleted;     /* or unborn */
-    bool is_given_up;    /* a user has accepted that it is down */
-    bool is_parked;      /* it ran when the cluster was shut down */
-    bool is_left_out;    /* a forced shutdown has ended while its host was away */
+    bool is_spare;      /* it is shut off from the start */
+    bool is_unborn;     /* a user creates it later */
+    bool is_deleted;    /* or unborn */
+    bool is_given_up;   /* a user has accepted that it is down */
+    bool is_parked;     /* it ran when the cluster was shut down */
+    bool is_left_out;   /* a forced shutdown has ended while its host was away */
+    bool was_protected; /* when it last ran, and high availability has stayed enabled since */
+    enum all_drain_stop drain_stop;
+    int drained_host;    /* the host of that drain */
+    int last_host;       /* on which it last ran */
     unsigned n_failures; /* in a row */
     msec failed_at;
     msec disk_moving_at;        /* when its disk was last being moved; 0: no move matters */

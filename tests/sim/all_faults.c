@@ -219,6 +219,28 @@ static void start_stopped_vms(struct sim *s)
             all_start_vm(s, vm);
 }
 
+/* Whatever has stopped the VM: a user, a drain, a crash or the failure of its host. */
+static void start_vm_with_virsh(struct sim *s)
+{
+    int vm = draw_vm(s);
+    if (!state_cluster_is_shut_down(s->witness) && !s->all->vms[vm].is_deleted &&
+        !s->all->vms[vm].is_spare)
+        all_start_vm(s, vm);
+}
+
+static void migrate_vm_with_virsh(struct sim *s)
+{
+    int vm = draw_vm(s), to = all_draw(s, s->n_hosts), from = ha_running_on(s, vm);
+    /* The user keeps to the rules, and to the orders for the hosts. */
+    if (vm < ALL_RULED_VMS || from < 0 || s->all->vms[vm].kind != KIND_SHARED_DISK)
+        return;
+    if (!all_is_well(s, from) || !all_is_well(s, to) || !all_serves(s, to) || !all_is_open(s, to))
+        return;
+    const struct all_work work = {vm, "user", PRIORITY_REQUEST, NULL};
+    if (state_get_cluster_shutdown_or_start(s->witness) == NULL && all_can_take(s, &work, to))
+        world_move_by_hand(s, vm, to);
+}
+
 static void delete_vm(struct sim *s)
 {
     int vm = draw_vm(s), host = ha_running_on(s, vm);
@@ -277,6 +299,8 @@ static const struct {
     {WITH_GUESTS, 3, shut_vm_down},
     {WITH_GUESTS, 5, start_stopped_vms},
     {WITH_GUESTS, 3, delete_vm},
+    {WITH_GUESTS, 8, start_vm_with_virsh},
+    {WITH_GUESTS, 8, migrate_vm_with_virsh},
     {WITH_VM_KINDS, 4, create_vm},
     {WITH_VM_KINDS, 3, delete_vm},
     {WITH_BURSTS, 25, all_draw_burst},

@@ -179,15 +179,44 @@ static bool has_failed_during_disk_move(const struct sim *s, int vm, int host)
     return moving_at != 0 && s->all->hosts[host].well_at - moving_at <= DEFINITION_MS;
 }
 
+/* Returns true if a host may run a VM that nobody knows of. */
+static bool has_unaccounted_host(const struct sim *s)
+{
+    for (int i = 0; i < s->n_hosts; i++) {
+        if (all_is_well(s, i) || s->hosts[i].asleep)
+            continue;
+        if (!ha_is_proven_lost(ha_host(state_ha(s->witness), s->hosts[i].name)))
+            return true;
+    }
+    return false;
+}
+
+/* Judges by what users, guests and hosts have done, so that a lost record excuses nothing. No limit
+ * of restarts applies to the first crash and the first failure of a host. */
+static bool should_restart(const struct sim *s, int vm)
+{
+    const struct all_vm *v = &s->all->vms[vm];
+    const struct ha_sim_vm *guest = &s->ha->vms[vm];
+    if (!v->was_protected || guest->shut_down || v->is_given_up || v->is_deleted || v->is_parked)
+        return false;
+    if (guest->crashes > 1 || guest->host_failures > 1)
+        return false;
+    for (int i = 0; i < s->n_hosts; i++)
+        if (s->doms[i][vm].present && s->doms[i][vm].state != SKEIN__VM_STATE__VM_STOPPED)
+            return false;
+    return !has_unaccounted_host(s);
+}
+
 bool all_awaits_restart(const struct sim *s, int vm)
 {
     struct err err;
     const struct ha *ha = state_ha(s->witness);
     const Skein__VmRecord *record = ha_vm(ha, s->uuids[vm]);
-    if (record == NULL || record->state != HA_RECORD(INTERRUPTED))
-        return false;
-    /* Check T13 judges the protection, and H9 and H10 judge the limits of restarts. */
-    return ha_check_restart(ha, record, &err) == 0;
+    if (should_restart(s, vm))
+        return true;
+    /* After further failures, a restart is also due if the voters allow it. Check T13 judges the
+     * protection, and H9 and H10 judge the limits of restarts. */
+    return record != NULL && ha_check_restart(ha, record, &err) == 0;
 }
 
 static bool is_restart_due(const struct sim *s, int vm)
@@ -195,7 +224,8 @@ static bool is_restart_due(const struct sim *s, int vm)
     const struct all_work work = {vm, "recovery", PRIORITY_EMERGENCY, NULL};
     if (!all_awaits_restart(s, vm) || all_is_ha_frozen(s))
         return false;
-    int host = sim_host_index(s, ha_vm(state_ha(s->witness), s->uuids[vm])->host);
+    const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
+    int host = record != NULL ? sim_host_index(s, record->host) : s->all->vms[vm].last_host;
     if (has_failed_during_disk_move(s, vm, host))
         return false;
     if (all_gates_close_host(s, work.class, vm, host) || all_is_held_up(s, &work))
@@ -286,6 +316,9 @@ void all_check_progress(struct sim *s)
     for (int vm = 0; vm < s->n_vms; vm++) {
         struct all_vm *v = &s->all->vms[vm];
         int host = ha_running_on(s, vm);
+        const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
+        if (host >= 0)
+            v->was_protected = record != NULL && record->protect;
         note_disk_move(s, vm);
         check_plans(s, vm);
         judge(s, P_DRAIN, vm, &v->drain_ms, host >= 0 && is_drain_due(s, vm, host));

@@ -1,5 +1,5 @@
-/* all_scenarios_policies.c - scenarios with a user's own policy, which is faulty or is withdrawn
- * while its plan is open. See all_script.h. */
+/* all_scenarios_policies.c - scenarios with a user's own policy, which stops VMs, is faulty, or is
+ * withdrawn while its plan is open. See all_script.h. */
 #include "tests/sim/all_script.h"
 #include "tests/sim/real_plans.h"
 
@@ -10,6 +10,14 @@
 static const char stopping_policy[] =
     "local P = policy { name = 'mine', api = 2, scope = { power_policy = 'mine' } }\n"
     "function P.plan(c) if c:host('hv1').tags.now then c:stop(c.vms, 'now') end end\n"
+    "return P\n";
+
+/* Keeps its VMs off while hv1 has the tag "now", and starts them otherwise. */
+static const char switching_policy[] =
+    "local P = policy { name = 'mine', api = 2, scope = { power_policy = 'mine' } }\n"
+    "function P.plan(c)\n"
+    "    if c:host('hv1').tags.now then c:stop(c.vms) else c:start(c.stopped_vms) end\n"
+    "end\n"
     "return P\n";
 
 /* Empties hv4, one VM at a time. */
@@ -117,6 +125,104 @@ static void stopped_vm_leaves_scope(struct sim *s)
     tag_vm(s, 0, NAME);
 }
 
+/* ---- the desired state ---- */
+
+#define NOTICED_MS (3 * MINUTE) /* several evaluations of the policy */
+
+static void close_office(struct sim *s)
+{
+    s->ha->vms[0].shut_down = true;
+    set(s, "tag.host.hv1/now", "yes");
+}
+
+static void open_office(struct sim *s)
+{
+    s->ha->vms[0].start_requested = true;
+    set(s, "tag.host.hv1/now", NULL);
+}
+
+static void stop_for_the_night(struct sim *s)
+{
+    tag_vm(s, 0, "other, " NAME);
+    close_office(s);
+    activate(s, switching_policy);
+    EXPECT_WITHIN(s, NOTICED_MS, ha_running_on(s, 0) < 0 && !has_open_plan(s));
+}
+
+static void expect_vm_to_run_for(struct sim *s, msec duration)
+{
+    for (msec until = s->now + duration; s->now < until && !s->failed; step(s))
+        EXPECT(s, ha_running_on(s, 0) >= 0);
+}
+
+static void stopped_vm_loses_its_host(struct sim *s)
+{
+    stop_for_the_night(s);
+    ha_power_off(s, &s->hosts[HV4], 12 * MINUTE);
+    run_for(s, NOTICED_MS);
+    EXPECT(s, ha_running_on(s, 0) < 0);
+    open_office(s);
+    EXPECT_WITHIN(s, NOTICED_MS, ha_running_on(s, 0) >= 0);
+}
+
+static void policy_ends_while_host_is_dead(struct sim *s)
+{
+    stop_for_the_night(s);
+    ha_power_off(s, &s->hosts[HV4], 12 * MINUTE);
+    s->ha->vms[0].start_requested = true;
+    revert(s);
+    EXPECT_WITHIN(s, NOTICED_MS, ha_running_on(s, 0) >= 0);
+}
+
+static void host_fails_during_shutdown(struct sim *s)
+{
+    tag_vm(s, 0, NAME);
+    close_office(s);
+    activate(s, switching_policy);
+    for (msec until = s->now + NOTICED_MS; !s->ha->vms[0].is_stopping && s->now < until;)
+        sim_wait(s, 10);
+    ha_power_off(s, &s->hosts[HV4], MINUTE);
+    EXPECT_WITHIN(s, NOTICED_MS, ha_running_on(s, 1) >= 0 && all_is_well(s, HV4));
+    run_for(s, MINUTE);
+    EXPECT(s, ha_running_on(s, 0) < 0 && s->ha->vms[0].restarts == 0);
+    open_office(s);
+    EXPECT_WITHIN(s, NOTICED_MS, ha_running_on(s, 0) >= 0);
+}
+
+static void start_with_virsh_wins(struct sim *s)
+{
+    stop_for_the_night(s);
+    all_start_vm(s, 0);
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) >= 0);
+    expect_vm_to_run_for(s, NOTICED_MS);
+    open_office(s);
+    expect_vm_to_run_for(s, NOTICED_MS);
+    close_office(s);
+    EXPECT_WITHIN(s, NOTICED_MS, ha_running_on(s, 0) < 0);
+}
+
+static void start_for_a_time(struct sim *s)
+{
+    stop_for_the_night(s);
+    EXPECT(s, all_send_as(s, "cora",
+                          json_pack("{s:s, s:b, s:s, s:s, s:i}", "type", "migrate", "start", true,
+                                    "uuid", s->uuids[0], "to", "hv4", "run_for_seconds", 300)));
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) >= 0);
+    expect_vm_to_run_for(s, 4 * MINUTE);
+    s->ha->vms[0].shut_down = true;
+    EXPECT_WITHIN(s, NOTICED_MS, ha_running_on(s, 0) < 0);
+}
+
+static void stopped_vm_moves_with_virsh(struct sim *s)
+{
+    stop_for_the_night(s);
+    world_set(s, HV2, 0, s->doms[HV4][0]);
+    world_set(s, HV4, 0, (struct dom){0});
+    run_for(s, 2 * MINUTE);
+    open_office(s);
+    EXPECT_WITHIN(s, NOTICED_MS, ha_running_on(s, 0) == HV2);
+}
+
 /* ---- migrations ---- */
 
 static void migrations_of_reverted_policy(struct sim *s)
@@ -146,6 +252,12 @@ const struct all_scenario all_policy_scenarios[] = {
      .arrange = require_notice},
     {"stopped-vm-leaves-scope", 4, "", "44", .play = stopped_vm_leaves_scope,
      .arrange = require_notice},
+    {"stopped-vm-loses-its-host", 4, "ha", "44", .play = stopped_vm_loses_its_host},
+    {"policy-ends-while-host-is-dead", 4, "ha", "44", .play = policy_ends_while_host_is_dead},
+    {"host-fails-during-shutdown", 4, "ha", "44", .play = host_fails_during_shutdown},
+    {"start-with-virsh-wins", 4, "", "44", .play = start_with_virsh_wins},
+    {"start-for-a-time", 4, "", "44", .play = start_for_a_time},
+    {"stopped-vm-moves-with-virsh", 4, "", "44", .play = stopped_vm_moves_with_virsh},
     {"migrations-of-reverted-policy", 4, "", "44444", .play = migrations_of_reverted_policy,
      .arrange = slow_migrations},
     {"drain-beside-hanging-policy", 4, "", "44", .play = drain_beside_hanging_policy},

@@ -96,7 +96,7 @@ static void start_outlasts_its_stage(struct sim *s)
     s->faults = true;
     s->ha->start_failures = 100000;
     start_cluster(s);
-    EXPECT_WITHIN(s, MINUTE, state_get_cluster_shutdown_or_start(s->witness) == NULL);
+    EXPECT_WITHIN(s, 11 * MINUTE, state_get_cluster_shutdown_or_start(s->witness) == NULL);
     EXPECT(s, ha_running_on(s, 0) < 0 && start_is_unfinished(s));
     s->faults = false;
     EXPECT_WITHIN(s, 4 * MINUTE, ha_running_on(s, 0) >= 0 && !start_is_unfinished(s));
@@ -128,10 +128,8 @@ static void ha_is_disabled_during_start(struct sim *s)
     EXPECT(s, all_send(s, json_pack("{s:s}", "type", "ha-disable")));
     run_for(s, 3 * MINUTE);
     EXPECT(s, state_get_cluster_shutdown_or_start(s->witness) != NULL);
-    EXPECT(s, ha_running_on(s, 0) < 0 && has_finding(s, "SKEIN_VMS_DOWN"));
-    EXPECT(s, all_send(s, json_pack("{s:s, s:s, s:s, s:b}", "type", "migrate", "uuid", s->uuids[0],
-                                    "to", "hv1", "start", true)));
-    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) == HV1);
+    EXPECT(s, ha_running_on(s, 0) == HV1);
+    EXPECT_WITHIN(s, 8 * MINUTE, ha_running_on(s, 1) == HV4);
 }
 
 /* ---- drains ---- */

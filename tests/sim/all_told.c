@@ -8,7 +8,6 @@
 #include "agent/core/leader/leader_progress.h"
 #include "agent/core/node_priv.h"
 #include "agent/core/progress/drains.h"
-#include "agent/core/state/stopped_vms.h"
 #include "agent/core/state/timeline.h"
 #include "proto/json_write.h"
 
@@ -196,11 +195,10 @@ static json_t *list_owed_vms(const struct sim *s, int host, const Skein__HostAdm
 {
     json_t *returns = json_array(), *starts = json_array();
     for (int vm = 0; vm < s->n_vms; vm++) {
-        const Skein__StoppedVm *stopped = stopped_vms_find(s->witness, s->uuids[vm]);
         if (order != NULL &&
             FIND_POINTER_BY_TEXT(order->departures, order->n_departures, uuid, s->uuids[vm]))
             json_array_append_new(returns, json_integer(vm));
-        if (stopped != NULL && stopped->confirmed && text_is(stopped->by, s->hosts[host].name))
+        if (s->all->vms[vm].drain_stop == DRAIN_STOP_DONE && s->all->vms[vm].drained_host == host)
             json_array_append_new(starts, json_integer(vm));
     }
     return json_pack("{s:I, s:o, s:o}", "since", (json_int_t)s->now, "returns", returns, "starts",

@@ -1,6 +1,5 @@
 /* all_told_causes.c - whether the cause that work names for its wait is true. */
 #include "agent/core/orders/tags.h"
-#include "agent/core/state/stopped_vms.h"
 #include "tests/sim/all_told.h"
 
 #define HOUR_MS (60 * ALL_MINUTE_MS)
@@ -363,7 +362,7 @@ static bool is_stopped_vm_down(const struct sim *s, const struct told_work *work
                                const struct progress *progress _unused_)
 {
     for (int vm = 0; vm < s->n_vms; vm++)
-        if (stopped_vms_find(s->witness, s->uuids[vm]) != NULL && ha_running_on(s, vm) < 0)
+        if (s->all->vms[vm].drain_stop != DRAIN_STOP_NONE && ha_running_on(s, vm) < 0)
             return true;
     return false;
 }

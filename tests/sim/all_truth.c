@@ -116,6 +116,11 @@ static void check_result(struct sim *s, const struct plan *p, const struct plan_
         v->n_failures++;
         v->failed_at = s->now;
     }
+    if (state == ALL_ACTION(SUCCEEDED) && m->type == PLAN_SHUTDOWN) {
+        int vm = sim_vm_index(s, m->uuid);
+        if (s->all->vms[vm].drain_stop == DRAIN_STOP_PERMITTED && ha_running_on(s, vm) < 0)
+            s->all->vms[vm].drain_stop = DRAIN_STOP_DONE;
+    }
     if (state == ALL_ACTION(SUCCEEDED) && m->type == PLAN_MIGRATE)
         s->all->vms[sim_vm_index(s, m->uuid)].n_failures = 0;
     /* A power action is skipped if the host is said to be in the wanted state already. */
@@ -126,14 +131,26 @@ static void check_result(struct sim *s, const struct plan *p, const struct plan_
                     or_empty(i->report->message), or_empty(i->report->evidence));
 }
 
+static void note_drain_stop(struct sim *s, const struct plan_move *m)
+{
+    struct all_vm *v = &s->all->vms[sim_vm_index(s, m->uuid)];
+    const Skein__HostAdmin *drain = admin_host(state_admin(s->witness), m->from);
+    const char *own = drain != NULL ? admin_fallback_of(drain, m->uuid) : NULL;
+    bool restarts = drain != NULL && text_is(own != NULL ? own : drain->fallback, "restart");
+    v->drain_stop = restarts ? DRAIN_STOP_PERMITTED : DRAIN_STOP_NONE;
+    v->drained_host = sim_host_index(s, m->from);
+}
+
 /* The drain's fallback stands for a user's shutdown, and a user's plan for a user's start. */
 static void note_permit(struct sim *s, const struct plan *p, const struct plan_move *m)
 {
     if (plan_move_is_power(m))
         return;
     struct ha_sim_vm *vm = &s->ha->vms[sim_vm_index(s, m->uuid)];
-    if (plan_move_stops(m) && text_is(p->body->class, "drain"))
+    if (plan_move_stops(m) && text_is(p->body->class, "drain")) {
         vm->shut_down = true;
+        note_drain_stop(s, m);
+    }
     /* The class "start" ends the shutdown of the fallback "restart". */
     if (m->type == PLAN_START && list_has_word("user start", ' ', p->body->class))
         vm->start_requested = true;
@@ -244,21 +261,15 @@ static void note_started_vms(struct sim *s)
         if (!s->all->vms[vm].is_parked || ha_running_on(s, vm) < 0 || s->ha->vms[vm].is_stopping)
             continue;
         const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
-        s->all->vms[vm].is_parked = record != NULL && record->parking != HA_PARKING(NONE);
+        s->all->vms[vm].is_parked =
+            record != NULL && desired_get_turn(record) != CLUSTER_TURN(NONE);
     }
 }
 
-/* A cluster start hands the protected VMs over to high availability, so a user who disables that
- * ends their start too. skein ha disable warns of the VMs that are recorded as down, and only those
- * are excused. Check T8 takes over. */
 static void note_ha_disabled(struct sim *s)
 {
-    for (int vm = 0; vm < s->n_vms; vm++) {
-        const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
-        if (record != NULL && record->state == HA_RECORD(INTERRUPTED) &&
-            record->parking == HA_PARKING(NONE))
-            s->all->vms[vm].is_parked = false;
-    }
+    for (int vm = 0; vm < s->n_vms; vm++)
+        s->all->vms[vm].was_protected = false;
 }
 
 /* A user who requests the restart accepts the old image of a disk that was being moved. */

@@ -249,6 +249,11 @@ void all_note_domain(struct sim *s, int host, int vm, const struct dom *next)
     bool runs = next->present && next->state == SKEIN__VM_STATE__VM_RUNNING;
     if (ran != runs || (next->present && next->persistent && !last->present))
         v->ran_at[host] = s->now;
+    if (runs)
+        v->last_host = host;
+    bool is_undefined = last->present && !next->present && v->is_deleted;
+    if ((runs && !ran) || is_undefined)
+        v->drain_stop = DRAIN_STOP_NONE;
     if (next->present && v->is_unborn)
         v->is_unborn = v->is_deleted = false;
 }

@@ -62,6 +62,7 @@ struct ha_sim_vm {
     bool is_stopping;         /* the guest has received Skein's request to shut down */
     unsigned restarts;        /* by Skein */
     unsigned crashes;         /* of its process, and panics */
+    unsigned host_failures;   /* of hosts that had the VM, or may have been starting it */
     unsigned crash_restarts;  /* by Skein, since an operator last intervened */
     uint64_t restarted_after; /* the time of the crash that Skein has last answered */
     bool is_settled;          /* its record was running or crashed, with one holder at most */

@@ -128,7 +128,7 @@ void ha_check_committed(struct sim *s, const struct state_change *change)
         if (record->protect && !record->unverified && record->state == HA_RECORD(RUNNING))
             s->ha->vms[vm].is_outdated = false;
         /* A VM that was running when the cluster's shutdown began starts with the cluster. */
-        bool starts_with_cluster = record->parking != HA_PARKING(NONE);
+        bool starts_with_cluster = desired_get_turn(record) != CLUSTER_TURN(NONE);
         if (s->ha->vms[vm].shut_down && record->state == HA_RECORD(STOPPED) &&
             record->n_holders == 0 && !starts_with_cluster)
             s->ha->vms[vm].shutdown_noticed = true;
@@ -146,7 +146,7 @@ void ha_check_committed(struct sim *s, const struct state_change *change)
             SIM_TRACE(s, "committed: %s is %s on %s, with %zu holders%s%s", record->name,
                       ha_state_name(record->state), record->host, record->n_holders,
                       record->protect ? "" : ", unprotected",
-                      record->parking != HA_PARKING(NONE) ? ", parked" : "");
+                      desired_get_turn(record) != CLUSTER_TURN(NONE) ? ", parked" : "");
     }
 }
 

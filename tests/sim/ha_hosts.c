@@ -522,6 +522,8 @@ static void note_power_loss(struct sim *s, int host)
     s->ha->had_blackout = s->ha->had_blackout || all_are_off;
     for (int vm = 0; vm < s->n_vms; vm++) {
         const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
+        if (s->doms[host][vm].present || ha_running_on(s, vm) < 0 || s->migrations[vm].active)
+            s->ha->vms[vm].host_failures++;
         if (all_are_off)
             s->ha->vms[vm].lost_host = false;
         else if (s->doms[host][vm].present ||

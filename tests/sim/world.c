@@ -591,6 +591,8 @@ Skein__HostDetail *world_observe(struct sim *s, struct sim_host *h)
         vm->state = dom->state;
         vm->has_crashed = vm->crashed = dom->crashed;
         vm->has_paused_by_user = vm->paused_by_user = dom->paused_by_user;
+        vm->has_leaving = vm->leaving =
+            s->ha != NULL && s->migrations[i].active && s->migrations[i].from == h->index;
         vm->vcpus = s->vm_vcpus[i];
         vm->memory_mib = s->vm_mib[i];
         vm->persistent = dom->persistent;

@@ -30,7 +30,7 @@ static json_t *parked_vms(const struct api_context *c)
                    ? ha_vms(state_ha(c->state), &vms)
                    : 0;
     for (size_t i = 0; i < n; i++)
-        if (vms[i]->parking != HA_PARKING(NONE))
+        if (desired_get_turn(vms[i]) != CLUSTER_TURN(NONE))
             json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:b}", "name", vms[i]->name,
                                                   "uuid", vms[i]->uuid, "host", vms[i]->host,
                                                   "running", vms[i]->n_holders > 0));

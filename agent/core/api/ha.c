@@ -1,6 +1,7 @@
 /* api/ha.c - GET /v1/ha, a VM's stored definition, and the checks of the signed commands. */
 #include "agent/core/api/ha.h"
 
+#include "agent/core/api/desired.h"
 #include "agent/core/fleet/agent_versions.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/reports.h"
@@ -41,6 +42,7 @@ static const char *availability_of(const struct api_context *c, const Skein__VmR
 
 void api_mark_vms(const struct api_context *c, json_t *vms)
 {
+    _cleanup_(api_schedules_done) struct api_schedules schedules = api_get_schedules(c);
     for (size_t i = 0; c->state != NULL && i < json_array_size(vms); i++) {
         json_t *o = json_array_get(vms, i);
         const Skein__VmRecord *vm = ha_vm(state_ha(c->state), text_at(o, "uuid"));
@@ -49,6 +51,8 @@ void api_mark_vms(const struct api_context *c, json_t *vms)
             json_object_set_new(o, "availability", json_string(availability));
         if (vm != NULL && vm->protect)
             json_object_set_new(o, "protected", json_true());
+        if (vm != NULL)
+            api_put_desired(c, &schedules, vm, o);
     }
 }
 

@@ -162,11 +162,14 @@ static void check_down_on_host(const struct api_context *c, Skein__VmRecord *con
 {
     _cleanup_(names_done) struct names names = {0};
     struct err waits = {0}, err;
-    size_t crashed = 0, restarting = 0;
+    size_t crashed = 0, missing = 0, restarting = 0;
     for (size_t i = 0; i < n; i++) {
         bool is_waiting = api_ha_restart_is_blocked(c, vms[i], &err);
         names_add(&names, vms[i]);
-        crashed += vms[i]->state == HA_RECORD(CRASHED) && !ha_vm_is_missing(vms[i]);
+        if (vms[i]->missing)
+            missing++;
+        else
+            crashed += vms[i]->state == HA_RECORD(CRASHED) && !ha_vm_is_missing(vms[i]);
         restarting += vms[i]->protect && !is_waiting;
         if (is_waiting && waits.code == ERR_OK)
             waits = err;
@@ -176,6 +179,11 @@ static void check_down_on_host(const struct api_context *c, Skein__VmRecord *con
              n == 1 ? "is" : "are", names_text(&names));
     if (crashed > 0)
         buf_addf(&text, "; %zu crashed", crashed);
+    if (missing > 0)
+        buf_addf(&text,
+                 "; %zu no longer defined on any host (if a VM was deleted or has left the "
+                 "cluster, run: skein ha acknowledge VM)",
+                 missing);
     /* Only the leader knows whether the VMs can restart, so other hosts do not promise it. */
     if (restarting > 0 && (c->duty == NULL || !leader_leads(c->duty)))
         buf_addf(&text, "; %zu not restarted yet (see skein ha status)", restarting);
@@ -272,7 +280,7 @@ static void check_start_on_host(const struct api_context *c, const char *host, j
     qsort(vms, n, sizeof(Skein__VmRecord *), by_host_and_name);
     _cleanup_(names_done) struct names names = {0};
     for (size_t i = 0; i < n; i++)
-        if (state_vm_starts_with_cluster(c->state, vms[i]) &&
+        if (state_vm_starts_with_cluster(c->state, vms[i]) && !desired_awaits_recovery(vms[i]) &&
             text_is(start_hosts_find_needed(vms[i]), host))
             names_add(&names, vms[i]);
     if (names.n == 0)

@@ -17,6 +17,10 @@ static int explain_crash(const Skein__VmRecord *vm, struct err *err)
 {
     const struct shell_line command = shell_format_command(
         "skein ha restart %s", shell_choose_vm_name_or_uuid(vm->name, vm->uuid));
+    if (vm->missing)
+        return err_set(err, ERR_DENIED,
+                       "VM %s has disappeared from %s; if it runs nowhere else, run: %s", vm->name,
+                       vm->host, command.text);
     if (ha_vm_is_missing(vm))
         return err_set(err, ERR_DENIED,
                        "no host has run VM %s since the restore or recovery; it was on %s, or has "

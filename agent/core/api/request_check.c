@@ -182,6 +182,9 @@ int api_check_request(const struct api_context *c, const struct gate_vote *vote,
                                                    err);
     if (vote->verb != GATE_MIGRATE)
         return 0;
+    if (vote->run_for > 0)
+        return state_require_cluster_version(c->state, CLUSTER_VERSION_0_8, "skein vm start --for",
+                                             err);
     if (start_request_is(vote->parameters))
         return 0;
     const Skein__VmDetail *vm = view_vm(c->view, vote->uuid, &from);

@@ -1,24 +1,38 @@
 #include "agent/core/api/stopped_vms.h"
 
 #include "agent/core/needs/needs.h"
-#include "agent/core/state/stopped_vms.h"
+#include "agent/core/state/desired.h"
+#include "proto/base/shell.h"
 
 #define FINDINGS_MAX 20 /* one failed storage server can keep hundreds of VMs from starting */
 
+/* Returns what keeps the VM from starting, which the caller frees, or NULL. */
+static char *find_fault(const Skein__VmRecord *vm, const Skein__DesiredState *stop)
+{
+    if (vm->missing)
+        return xasprintf(
+            "it is no longer defined on any host; if it was deleted, run: %s",
+            SHELL("skein ha acknowledge %s", shell_choose_vm_name_or_uuid(vm->name, vm->uuid)));
+    if (stop->failed_starts > 0)
+        return xasprintf("its start has failed: %s", or_empty(stop->failure));
+    return NULL;
+}
+
 void api_add_stopped_vm_findings(const struct api_context *c, json_t *health)
 {
-    Skein__StoppedVm *const *records;
-    size_t n = stopped_vms_list(c->state, &records), n_findings = 0;
-    for (size_t i = 0; i < n && n_findings < FINDINGS_MAX; i++) {
-        const Skein__StoppedVm *r = records[i];
-        if (r->failed_starts == 0)
+    struct governed_cursor at = {0};
+    for (size_t n = 0; n < FINDINGS_MAX && state_next_governed_vm(c->state, &at);) {
+        if (!desired_is_stopped_by_skein(&at.desired))
+            continue;
+        _cleanup_(freep) char *fault = find_fault(at.vm, &at.desired);
+        if (fault == NULL)
             continue;
         _cleanup_(freep) char *text =
-            xasprintf("%s %s shut down VM %s, and its start has failed: %s",
-                      stopped_vm_get_policy(r) != NULL ? "policy" : "the drain of", r->by, r->vm,
-                      or_empty(r->failure));
-        api_add_finding(health, CHECK_VM_NOT_STARTED, r->vm, api_text(text));
-        n_findings++;
+            xasprintf("%s %s shut down VM %s, and %s",
+                      at.desired.source == DECIDED_BY(POLICY) ? "policy" : "the drain of",
+                      at.desired.by, at.vm->name, fault);
+        api_add_finding(health, CHECK_VM_NOT_STARTED, at.vm->name, api_text(text));
+        n++;
     }
     const char *obstacle = c->duty != NULL ? leader_get_needs(c->duty)->start_obstacle : NULL;
     if (obstacle != NULL)

@@ -177,7 +177,7 @@ struct hv_move {
     bool restarts;         /* DESCRIBE, START: the VM ran on a host that was lost, so its disks,
                             * NVRAM and TPM state must be on shared storage */
     bool privileged;       /* DESCRIBE, START: the domain XML may give the VM access to the host */
-    bool autostart;        /* START, with a definition: set the autostart flag */
+    bool autostart;        /* START, with a definition: set that flag. SHUTDOWN: suspend it */
     bool console_password; /* START, with a definition: give the console a random password */
     enum hv_forget forget; /* FORGET */
     bool arrived;          /* TRANSFER: the VM is at the destination */

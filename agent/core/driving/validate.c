@@ -16,7 +16,7 @@
 #include "agent/core/planning/power_pause.h"
 #include "agent/core/planning/voter_safety.h"
 #include "agent/core/sites/sites.h"
-#include "agent/core/state/stopped_vms.h"
+#include "agent/core/state/cluster.h"
 #include "agent/core/storage/disk_check.h"
 #include "agent/core/storage/shared_files.h"
 #include "planner/core/model/blocker.h"
@@ -24,6 +24,7 @@
 #include "proto/plan_classes.h"
 #include "proto/refusals.h"
 
+#define TAGS_WAIT_MS 30000  /* the leader repeats a lost transfer of the settings after 15 s */
 #define RETRY_MS 1000       /* between two validations of an action that must wait */
 #define NEXT_ACTION_MS 5000 /* from the end of one step to the validation of the next */
 
@@ -301,6 +302,29 @@ static bool is_fallback_still_needed(const struct drive *v)
     return true;
 }
 
+/* The host checks the VM's tag power_policy itself, and a signed tag reaches it a moment later than
+ * the leader. The wait is limited, because a host may refuse the settings for another reason. */
+static bool awaits_signed_tags(const struct drive *v)
+{
+    const struct view_host *host = view_find(v->view, v->i->move->from);
+    if (!plan_move_is_policy_power(v->p->body, v->i->move) || v->p->body->emergency)
+        return false;
+    if (host == NULL || host->capability == NULL || host->capability->checks == NULL)
+        return false;
+    if ((msec)host->capability->checks->settings_ms >=
+        settings_changed_at(state_settings(v->state)))
+        return false;
+    msec age = v->s->now.wall - v->p->made_at;
+    return age >= 0 && age < TAGS_WAIT_MS;
+}
+
+/* The VM's host may already be starting it, so its shutdown has to follow that start. */
+static bool awaits_cluster_start(const struct drive *v)
+{
+    const Skein__VmRecord *vm = ha_vm(state_ha(v->state), v->i->move->uuid);
+    return vm != NULL && state_vm_starts_with_cluster(v->state, vm);
+}
+
 bool driver_validate(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
@@ -308,6 +332,10 @@ bool driver_validate(const struct drive *v)
     if (!work_of(v->p->body)->never_waits &&
         misspelt_gate_rule(state_gates(v->state), v->view, v->p->body, m, &why) < 0)
         return hold_back(v, RECHECK_WAIT, why.msg);
+    if (plan_move_stops(m) && awaits_cluster_start(v))
+        return hold_back(v, RECHECK_WAIT, "the cluster start has not started the VM yet");
+    if (awaits_signed_tags(v))
+        return false;
     bool is_chosen_start = m->type == PLAN_START && work_kind_of(v->p->body) != WORK_RECOVERY;
     if (is_chosen_start || driver_restart_may_be_outdated(v)) {
         if (v->s->now.mono < v->run->next_validation || driver_action_busy(v))

@@ -323,6 +323,21 @@ bool verdicts_avoid_hot_air(const struct plan_body *body)
     return work_of(body)->approval == APPROVAL_USER && work_kind_of(body) != WORK_EMERGENCY;
 }
 
+/* A VM that is being restarted counts for the rules before its new host has listed it. */
+static void assume_restarts(const struct state *state, struct fleet_model *fleet)
+{
+    for (struct running_cursor at = {0}; state_next_running_item(state, &at);) {
+        const struct plan_move *m = at.item->move;
+        if (m->type != PLAN_START || m->definition_digest == NULL || !plan_item_live(at.item))
+            continue;
+        struct model_vm *vm = fleet_find_vm(fleet, m->uuid);
+        if (vm == NULL || fleet_find_host(fleet, m->to) == NULL)
+            continue;
+        vm->home_name = m->to;
+        vm->state = VM_RUNNING;
+    }
+}
+
 /* The verdicts of the plan's actions, in their order; to be freed. */
 static struct recheck_action *recheck(const struct driver *driver, const struct step *s,
                                       const struct view *view, const struct state *state,
@@ -337,6 +352,7 @@ static struct recheck_action *recheck(const struct driver *driver, const struct 
     struct recheck_action *list = list_actions(driver, state, p, &n);
     _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_build(view, state, s, 0);
     planning_drop_back_off(fleet->terms);
+    assume_restarts(state, fleet);
     sleeping_reserve_mark_fleet(s, view, state, fleet);
     reservations_put(driver->planning->reservations, view, s->now.mono, fleet->terms);
     for (size_t i = 0; i < p->body->n_moves; i++)

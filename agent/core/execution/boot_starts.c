@@ -19,11 +19,12 @@ static void drop_first(struct boot_starts *b)
     memmove(b->vms, b->vms + 1, --b->n * sizeof *b->vms);
 }
 
-/* A VM that has lost its protection while the host was down gets no recovery plan. */
 static bool is_due(const Skein__VmRecord *vm, const char *host)
 {
-    return vm != NULL && strcmp(vm->host, host) == 0 && vm->parking == HA_PARKING(NONE) &&
-           (!vm->protect || vm->state == HA_RECORD(STOPPED) || vm->state == HA_RECORD(CRASHED));
+    if (vm == NULL || strcmp(vm->host, host) != 0 || desired_of(vm).target == DESIRED(OFF_UNTIL))
+        return false;
+    /* A VM that has lost its protection while the host was down gets no recovery plan. */
+    return !vm->protect || vm->state == HA_RECORD(STOPPED) || vm->state == HA_RECORD(CRASHED);
 }
 
 void boot_starts_tick(struct boot_starts *b, struct step *s, const struct reporter *reporter)

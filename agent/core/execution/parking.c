@@ -55,11 +55,11 @@ static bool takes_part(const struct step *s, const Skein__ClusterPower *power)
 
 static bool is_due(const Skein__VmRecord *vm, const char *host, bool starts)
 {
-    bool runs = ha_holder(vm, host) != NULL;
-    if (starts)
-        return vm->parking == HA_PARKING(START) && vm->n_holders == 0 &&
-               strcmp(vm->host, host) == 0;
-    return vm->parking == HA_PARKING(STOP) && runs;
+    if (!starts)
+        return desired_get_turn(vm) == CLUSTER_TURN(STOP) && ha_holder(vm, host) != NULL;
+    if (desired_get_turn(vm) != CLUSTER_TURN(START) || desired_awaits_recovery(vm))
+        return false;
+    return vm->n_holders == 0 && strcmp(vm->host, host) == 0;
 }
 
 static void start_job(struct parking *p, struct step *s, struct hv_job *job,

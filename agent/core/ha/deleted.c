@@ -1,5 +1,6 @@
 #include "agent/core/ha/deleted.h"
 
+#include "agent/core/ha/desired.h"
 #include "agent/core/ha/ha_priv.h"
 #include "agent/core/ha/protection.h"
 #include "agent/core/orders/tags.h"
@@ -19,6 +20,35 @@ bool deleted_describe(const struct ha *ha, const struct settings *settings,
     if (selects_by_tag && was_protected)
         CODEC_SET(ret, selected_since_ms, ha->consent_vote->at_ms);
     return ret->has_selected_since_ms || tags_list(settings, TAG_VM, vm->uuid, &tags) > 0;
+}
+
+void deleted_remember(struct ha *ha, const Skein__VmRecord *vm, struct ha_time now)
+{
+    Skein__DeletedVm deleted;
+    Skein__DesiredState desired = desired_of(vm);
+    if (!now.with_disks)
+        return;
+    bool has_losses = deleted_describe(ha, now.settings, vm, &deleted);
+    if (now.keeps_desired && desired.target != DESIRED(OFF)) {
+        HA_SET(&desired, changed_ms, (uint64_t)now.at);
+        deleted.desired = &desired;
+    }
+    if (has_losses || deleted.desired != NULL)
+        deleted_add(ha, &deleted);
+}
+
+void deleted_restore_desired(const struct ha *ha, Skein__VmRecord *vm, struct ha_time now)
+{
+    const Skein__DeletedVm *old = FIND_POINTER_BY_TEXT(ha->deleted, ha->n_deleted, uuid, vm->uuid);
+    if (old == NULL || old->desired == NULL)
+        return;
+    if (now.at - (msec)old->desired->changed_ms >= DESIRED_PENDING_MS)
+        return;
+    /* The cluster start may have ended meanwhile, so the VM counts as down instead. */
+    if (old->desired->source == DECIDED_BY(CLUSTER) && !now.awaits_cluster_start)
+        desired_set(vm, desired_make(DESIRED(RUNNING), DECIDED_BY(CLUSTER), old->desired->by), now);
+    else
+        desired_set(vm, *old->desired, now);
 }
 
 void deleted_add(struct ha *ha, const Skein__DeletedVm *vm)

@@ -162,13 +162,3 @@ bool ha_vm_is_down_after_crash(const Skein__VmRecord *vm)
 {
     return vm->n_crashes_ms > 0 && vm->crashes_ms[vm->n_crashes_ms - 1] == vm->down_since_ms;
 }
-
-void ha_relocate_down_vm(struct ha *ha, const char *uuid, const char *host, struct ha_time now)
-{
-    Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
-    replace_copy(&vm->host, host);
-    /* A restart on another host makes this definition obsolete. */
-    if (vm->protect && vm->state == HA_RECORD(INTERRUPTED))
-        ha_add_former_host(vm, host);
-    ha_commit(ha, vm, now);
-}

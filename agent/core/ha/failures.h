@@ -30,10 +30,5 @@ int ha_validate_failure_setting(const char *key, const char *text, struct err *e
 
 /* Returns true if the VM is down because it crashed on a healthy host. */
 bool ha_vm_is_down_after_crash(const Skein__VmRecord *vm);
-/* Moves the record of a VM that should run to the host that has received its definition. */
-void ha_relocate_down_vm(struct ha *ha, const char *uuid, const char *host, struct ha_time now);
-/* Moves the record of a running, unprotected VM to the destination of its migration, which has not
- * reported the VM yet. That host replaces the source as the holder, with an unknown boot. */
-void ha_presume_arrival(struct ha *ha, const char *uuid, const char *host, struct ha_time now);
 
 #endif

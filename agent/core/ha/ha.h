@@ -8,7 +8,7 @@
  * - A proof applies to one loss of a host. A new statement from that host ends the loss, and
  *   statements that were signed before the loss or the proof are refused.
  * - Only an interrupted VM is restarted automatically. A limited number of crashes count as
- *   interruptions. A stopped VM starts only on an operator's command.
+ *   interruptions. desired.h says when a stopped VM should run again.
  *
  * Returned records are borrowed until the next change, ha_tidy() or ha_pack_again(). */
 #ifndef SKEIN_AGENT_CORE_HA_HA_H
@@ -42,6 +42,7 @@
 
 struct ha; /* opaque */
 struct ha_rules;
+struct library;
 struct settings;
 
 struct ha *ha_new(void);
@@ -59,6 +60,8 @@ size_t ha_vms(const struct ha *ha, Skein__VmRecord *const **ret);      /* sorted
 size_t ha_down_vms(const struct ha *ha, Skein__VmRecord *const **ret); /* interrupted or crashed */
 /* Lists the VMs that have panicked or are paused by an I/O error, and returns their number. */
 size_t ha_list_faulty_vms(const struct ha *ha, Skein__VmRecord *const **ret);
+/* Lists the VMs whose desired state concerns a policy or a drain (desired_is_governed()). */
+size_t ha_list_governed_vms(const struct ha *ha, Skein__VmRecord *const **ret);
 /* The records that name this host as their host, a holder or a former host. */
 size_t ha_vms_of(const struct ha *ha, const char *host, Skein__VmRecord *const **ret);
 /* Appends the UUIDs of the protected VMs and the keys of their disks, one per line. */
@@ -82,6 +85,8 @@ bool ha_is_lost(const Skein__HostRecord *host);
 bool ha_is_proven_lost(const Skein__HostRecord *host);
 
 const Skein__VmHolder *ha_holder(const Skein__VmRecord *vm, const char *host); /* or NULL */
+bool ha_vm_is_down(const Skein__VmRecord *vm); /* interrupted or crashed */
+bool ha_vm_runs_on_its_host(const Skein__VmRecord *vm);
 Skein__VmFault ha_get_vm_fault(const Skein__VmRecord *vm); /* as reported by the VM's host */
 /* True if the VM was interrupted on this host and belongs to another host now. */
 bool ha_is_superseded(const Skein__VmRecord *vm, const char *host);
@@ -109,6 +114,9 @@ struct ha_time {
     bool has_large_tables;           /* see state/capacity.h */
     bool with_disks;                 /* see writers.h and deleted.h */
     bool records_lost_protection;    /* see protection.h */
+    bool keeps_desired;              /* cluster version 0.8; see desired.h */
+    bool awaits_cluster_start;       /* the cluster is shut down, or is starting */
+    const struct library *library;   /* says which policies are on; may be NULL */
     const struct settings *settings; /* for the signed tags; may be NULL */
 };
 

@@ -36,8 +36,8 @@ struct packed_vms {
 };
 
 struct ha {
-    struct vm_set vms;          /* owned */
-    struct vm_set down, faulty; /* borrowed */
+    struct vm_set vms;                    /* owned */
+    struct vm_set down, faulty, governed; /* borrowed */
     struct vm_set *by_disk;     /* HA_DISK_BUCKETS sets of borrowed records; NULL: all are empty */
     Skein__DeletedVm **deleted; /* owned (deleted.h) */
     size_t n_deleted;
@@ -78,6 +78,11 @@ const struct vm_set *ha_get_disk_bucket(const struct ha *ha, uint64_t key);
 void ha_set_state(Skein__VmRecord *vm, Skein__RecordState state, msec at);
 void ha_drop_holder(Skein__VmRecord *vm, const char *host);
 void ha_add_former_host(Skein__VmRecord *vm, const char *host);
+/* The VM's definition has moved to this host. */
+void ha_move_definition(Skein__VmRecord *vm, const char *host);
+/* The running, unprotected VM has migrated to this host, which has not reported it yet. That host
+ * replaces the source as the holder, with an unknown boot. */
+void ha_hand_over(const struct ha *ha, Skein__VmRecord *vm, const char *host, struct ha_time now);
 /* Makes each holder report again whether it runs the VM. */
 void ha_doubt_holders(Skein__VmRecord *vm);
 /* The holder's copy has ended without a shutdown. */
@@ -99,6 +104,8 @@ int ha_reject_vm_causing_host_failures(const struct ha *ha, const Skein__VmRecor
 /* Counts a crash of the VM. Returns false if the VM must not be restarted again. */
 bool ha_count_crash_and_check_limit(Skein__VmRecord *vm, struct ha_time now);
 /* Schedules a restart of a VM that has no holders, as if an operator had requested the restart. */
-void ha_request_restart(struct ha *ha, const char *uuid, struct ha_time now);
+void ha_schedule_restart(Skein__VmRecord *vm, struct ha_time now);
+/* The same for a record that is not under edit. `user` may be NULL. */
+void ha_request_restart(struct ha *ha, const char *uuid, const char *user, struct ha_time now);
 
 #endif

@@ -121,8 +121,9 @@ void ha_use_vms(const struct ha *ha)
 
 static bool can_pack(const struct ha *ha, size_t bytes_max)
 {
-    return ha->vms.n > 0 && ha->down.n == 0 && ha->faulty.n == 0 &&
-           ha->record_bytes + ha->definition_bytes <= bytes_max;
+    if (ha->down.n > 0 || ha->faulty.n > 0 || ha->governed.n > 0)
+        return false;
+    return ha->vms.n > 0 && ha->record_bytes + ha->definition_bytes <= bytes_max;
 }
 
 void ha_tidy(struct ha *ha)

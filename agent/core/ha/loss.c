@@ -1,4 +1,5 @@
 /* loss.c - lost hosts, their proofs, and the operators' commands. */
+#include "agent/core/ha/desired.h"
 #include "agent/core/ha/failures.h"
 #include "agent/core/ha/ha_priv.h"
 #include "agent/core/orders/order.h"
@@ -147,10 +148,11 @@ void ha_remove_holder(struct ha *ha, const char *uuid, const char *host, Skein__
         return;
     void_other_holders(ha, known, host, now);
     Skein__VmRecord *vm = ha_edit(ha, uuid, host, now);
-    bool was_interrupted = vm->state == HA_RECORD(INTERRUPTED);
+    Skein__RecordState before = vm->state;
     ha_interrupt(vm, h, proof, now.at);
-    if (!was_interrupted && vm->state == HA_RECORD(INTERRUPTED) && ha_is_lost(h))
+    if (before != HA_RECORD(INTERRUPTED) && vm->state == HA_RECORD(INTERRUPTED) && ha_is_lost(h))
         HA_SET(vm, down_since_ms, h->lost_at_ms);
+    desired_follow_state(vm, before, NULL, now);
     ha_commit(ha, vm, now);
 }
 
@@ -281,24 +283,36 @@ static int check_vms(const struct ha *ha, const struct ha_command *c, struct err
     return 0;
 }
 
-void ha_request_restart(struct ha *ha, const char *uuid, struct ha_time now)
+void ha_schedule_restart(Skein__VmRecord *vm, struct ha_time now)
 {
-    Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
     ha_add_former_host(vm, vm->host);
     add_interruption(vm, &(Skein__HostRecord){.host = vm->host}, HA_PROOF(REQUEST), now.at);
     vm->n_crashes_ms = 0;
     set_interrupted(vm, now.at);
+}
+
+void ha_request_restart(struct ha *ha, const char *uuid, const char *user, struct ha_time now)
+{
+    Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
+    ha_schedule_restart(vm, now);
+    if (desired_get_turn(vm) == CLUSTER_TURN(NONE))
+        desired_note_start(vm, desired_make(DESIRED(RUNNING), DECIDED_BY(USER), user), NULL, now);
     ha_commit(ha, vm, now);
 }
 
 /* An unprotected VM has no start gate, so its holders are only information. If one of them is still
  * running the VM, that host reports it again. */
-static void acknowledge(struct ha *ha, const char *uuid, struct ha_time now)
+static void acknowledge(struct ha *ha, const char *uuid, const char *user, struct ha_time now)
 {
     Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
     while (vm->n_holders > 0)
         skein__vm_holder__free_unpacked(vm->holders[--vm->n_holders], NULL);
     ha_set_state(vm, HA_RECORD(STOPPED), now.at);
+    /* During a cluster shutdown, the command only confirms that the VM has stopped. */
+    Skein__ClusterTurn turn = desired_get_turn(vm);
+    if (turn == CLUSTER_TURN(NONE) || turn == CLUSTER_TURN(START))
+        desired_set(vm, desired_make(DESIRED(OFF), DECIDED_BY(USER), user), now);
+    HA_SET(vm, missing, 0);
     ha_commit(ha, vm, now);
 }
 
@@ -314,9 +328,13 @@ static int forget_host(struct ha *ha, const char *host, struct ha_time now, stru
         if (vms[i]->protect && strcmp(vms[i]->host, host) == 0 &&
             check_not_held(ha, vms[i], err) < 0)
             return -(int)err->code;
-    for (size_t i = 0; i < n; i++)
-        if (strcmp(vms[i]->host, host) == 0)
-            ha_delete(ha, ha_edit(ha, vms[i]->uuid, NULL, now), now);
+    for (size_t i = 0; i < n; i++) {
+        if (strcmp(vms[i]->host, host) != 0)
+            continue;
+        Skein__VmRecord *vm = ha_edit(ha, vms[i]->uuid, NULL, now);
+        desired_set(vm, desired_make(DESIRED(OFF), DECIDED_BY(USER), NULL), now);
+        ha_delete(ha, vm, now);
+    }
     return 0;
 }
 
@@ -335,9 +353,9 @@ int ha_apply_command(struct ha *ha, const struct ha_command *c, const ProtobufCB
         return -(int)err->code;
     for (size_t i = 0; i < c->n_uuids; i++) {
         if (c->verb == HA_RESTART)
-            ha_request_restart(ha, c->uuids[i], now);
+            ha_request_restart(ha, c->uuids[i], c->person, now);
         else
-            acknowledge(ha, c->uuids[i], now);
+            acknowledge(ha, c->uuids[i], c->person, now);
     }
     return 0;
 }

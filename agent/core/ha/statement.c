@@ -1,5 +1,7 @@
 /* statement.c - what a host's reports and claims do to the records. */
 #include "agent/core/base/disk_key.h"
+#include "agent/core/ha/deleted.h"
+#include "agent/core/ha/desired.h"
 #include "agent/core/ha/failures.h"
 #include "agent/core/ha/ha_priv.h"
 #include "agent/core/ha/protection.h"
@@ -102,19 +104,25 @@ static Skein__VmHolder *add_holder(Skein__VmRecord *vm, const char *host, uint64
     return holder;
 }
 
-void ha_presume_arrival(struct ha *ha, const char *uuid, const char *host, struct ha_time now)
+void ha_hand_over(const struct ha *ha, Skein__VmRecord *vm, const char *host, struct ha_time now)
 {
-    Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
     ha_drop_holder(vm, vm->host);
     replace_copy(&vm->host, host);
     add_holder(vm, host, BOOT_UNKNOWN);
     const Skein__HostRecord *h = ha_host(ha, host);
     if (ha_is_proven_lost(h))
         ha_interrupt(vm, h, h->proof->kind, now.at);
-    ha_commit(ha, vm, now);
 }
 
-/* Returns true if the holder comes from ha_presume_arrival(), and has not reported since. */
+void ha_move_definition(Skein__VmRecord *vm, const char *host)
+{
+    replace_copy(&vm->host, host);
+    /* A restart on another host makes this definition obsolete. */
+    if (vm->protect && vm->state == HA_RECORD(INTERRUPTED))
+        ha_add_former_host(vm, host);
+}
+
+/* Returns true if the holder comes from ha_hand_over(), and has not reported since. */
 static bool is_presumed(const Skein__VmRecord *vm, const Skein__VmHolder *holder)
 {
     return holder != NULL && holder->boot == BOOT_UNKNOWN && !holder->runs && !vm->protect;
@@ -166,8 +174,10 @@ static void apply_claim(struct ha *ha, const char *host, uint64_t boot, const Sk
     if (!has_space_for(ha, claim->uuid))
         return;
     Skein__VmRecord *vm = ha_edit(ha, claim->uuid, host, now);
+    Skein__RecordState before = vm->state;
     notice_reboot(ha, vm, host, boot, now.at);
     add_holder(vm, host, boot);
+    desired_follow_state(vm, before, NULL, now);
     take_disks(ha, vm, claim->disks, now);
     if (claim->kind != HA_CLAIM(START))
         drop_former_host(vm, host);
@@ -222,6 +232,7 @@ static void report_active(Skein__VmRecord *vm, const char *host, uint64_t boot, 
         return;
     HA_SET(holder, runs, 1);
     HA_SET(vm, unverified, 0);
+    HA_SET(vm, missing, 0);
     if (stray)
         return;
     replace_copy(&vm->host, host);
@@ -323,26 +334,86 @@ static bool confirm_deletion(const struct ha *ha, Skein__VmRecord *vm, bool remo
     return !ha_keep_missing_vm(ha, vm, now.at);
 }
 
-/* A host has a missing VM that is shut off, so its definition replaces that of the backup. */
+/* A host has a missing VM that is shut off. After a restore, its definition replaces that of the
+ * backup. */
 static void report_found(Skein__VmRecord *vm, const char *host, struct ha_time now)
 {
+    if (vm->missing && !ha_is_superseded(vm, host)) {
+        HA_SET(vm, missing, 0);
+        ha_move_definition(vm, host);
+        return;
+    }
     if (!now.records_lost_protection || !ha_vm_is_missing(vm) || text_is(vm->host, host))
         return;
     replace_copy(&vm->host, host);
     ha_set_state(vm, HA_RECORD(STOPPED), now.at);
 }
 
+/* Returns true if the VM has left this host by a permitted live migration, and the destination has
+ * not reported it yet. The start gate makes the destination of a protected VM a holder in advance.
+ */
+static bool has_left_running(const Skein__VmRecord *vm, const char *host, const Skein__VmReport *r)
+{
+    if (vm->destination == NULL || r->presence != HA_PRESENCE(ABSENT) || vm->protect)
+        return false;
+    return vm->n_holders == 1 && text_is(vm->host, host) && ha_vm_runs_on_its_host(vm);
+}
+
+static bool may_exist_elsewhere(const Skein__VmRecord *vm, const Skein__VmReport *r)
+{
+    /* Another manager accounts for its own VMs, and whole.h for those of a backup. */
+    if (text_is(vm->obstacle, HA_OBSTACLE_MANAGED) || vm->unverified)
+        return false;
+    return r->unexplained && vm->desired->target != DESIRED(OFF);
+}
+
+/* The VM's own host no longer has it. Returns true unless the VM has been deleted. */
+static bool follow_departure(Skein__VmRecord *vm, Skein__RecordState before,
+                             const Skein__VmReport *r, struct ha_time now)
+{
+    if (vm->destination != NULL) {
+        ha_move_definition(vm, vm->destination);
+        return true;
+    }
+    if (!may_exist_elsewhere(vm, r) || vm->state == HA_RECORD(INTERRUPTED))
+        return false;
+    HA_SET(vm, missing, 1);
+    /* This state raises the finding that the VM is down, but causes no restart. */
+    if (before == HA_RECORD(RUNNING) && vm->desired->target == DESIRED(RUNNING))
+        ha_set_state(vm, HA_RECORD(CRASHED), now.at);
+    return true;
+}
+
+/* Returns true if the record is obsolete. */
+static bool report_gone(struct ha *ha, Skein__VmRecord *vm, const char *host,
+                        Skein__RecordState before, const Skein__VmReport *r, struct ha_time now)
+{
+    bool removed = r->presence == HA_PRESENCE(REMOVED);
+    bool was_last_host = text_is(vm->host, host) && vm->n_holders == 0;
+    if (now.keeps_desired && was_last_host && follow_departure(vm, before, r, now)) {
+        drop_former_host(vm, host);
+        return false;
+    }
+    return report_absent(vm, host, removed, now.at) && confirm_deletion(ha, vm, removed, now);
+}
+
 static void apply_report(struct ha *ha, const char *host, uint64_t boot, const Skein__VmReport *r,
                          struct ha_time now)
 {
-    bool runs = r->presence == HA_PRESENCE(RUNS), removed = r->presence == HA_PRESENCE(REMOVED);
-    bool absent = removed || r->presence == HA_PRESENCE(ABSENT);
-    if (!has_space_for(ha, r->uuid) || (absent && ha_vm(ha, r->uuid) == NULL))
+    bool runs = r->presence == HA_PRESENCE(RUNS);
+    bool absent = r->presence == HA_PRESENCE(REMOVED) || r->presence == HA_PRESENCE(ABSENT);
+    bool is_new = ha_vm(ha, r->uuid) == NULL;
+    if (!has_space_for(ha, r->uuid) || (absent && is_new))
         return;
     Skein__VmRecord *vm = ha_edit(ha, r->uuid, host, now);
+    Skein__RecordState before = vm->state;
+    if (is_new && now.keeps_desired)
+        deleted_restore_desired(ha, vm, now);
     if (runs || r->presence == HA_PRESENCE(ACTIVE)) {
         report_active(vm, host, boot, runs, now.at);
         report_fault(ha, vm, host, r->fault, now);
+    } else if (has_left_running(vm, host, r)) {
+        ha_hand_over(ha, vm, vm->destination, now);
     } else {
         /* A presumed holder may have listed its VMs before this one arrived. */
         if (!absent || !is_presumed(vm, ha_holder(vm, host)))
@@ -351,11 +422,15 @@ static void apply_report(struct ha *ha, const char *host, uint64_t boot, const S
             report_found(vm, host, now);
         report_inactive(ha, vm, host, r, now);
     }
-    if (absent && report_absent(vm, host, removed, now.at) &&
-        confirm_deletion(ha, vm, removed, now)) {
+    if (absent && report_gone(ha, vm, host, before, r, now)) {
+        /* Only a VM that was not running can have moved to another host instead. */
+        if (before == HA_RECORD(RUNNING))
+            desired_follow_state(vm, before, NULL, now);
         ha_delete(ha, vm, now);
         return;
     }
+    /* Nobody has seen the start of a new VM, so it overrides no policy. */
+    desired_follow_state(vm, before, is_new ? NULL : r, now);
     if (!absent && strcmp(vm->host, host) == 0) {
         take_description(ha, vm, r, now);
         take_disks(ha, vm, r->disks, now);

@@ -1,8 +1,10 @@
 /* table.c - how records are stored, indexed and queried. */
 #include "agent/core/base/disk_key.h"
 #include "agent/core/ha/deleted.h"
+#include "agent/core/ha/desired.h"
 #include "agent/core/ha/ha_priv.h"
 #include "proto/base/sorted.h"
+#include "proto/base/texts.h"
 
 /* The lists of protected VMs and disks must leave room in a frame for the host's records. */
 #define SYNCED_LISTS_BYTES (CODEC_FRAME_MAX / 2)
@@ -94,6 +96,7 @@ static void free_vms(struct ha *ha)
     set_done(&ha->vms);
     set_done(&ha->down);
     set_done(&ha->faulty);
+    set_done(&ha->governed);
     for (size_t i = 0; ha->by_disk != NULL && i < HA_DISK_BUCKETS; i++)
         set_done(&ha->by_disk[i]);
     free(TAKE_PTR(ha->by_disk));
@@ -181,8 +184,10 @@ static void index_vm(struct ha *ha, Skein__VmRecord *vm, bool included, uint64_t
         index_on_host(ha, vm->holders[i]->host, vm, included, revision);
     for (size_t i = 0; i < vm->n_former_hosts; i++)
         index_on_host(ha, vm->former_hosts[i], vm, included, revision);
-    if (vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(CRASHED))
+    if (ha_vm_is_down(vm))
         set_include(&ha->down, vm, included);
+    if (vm->desired != NULL && desired_is_governed(vm->desired))
+        set_include(&ha->governed, vm, included);
     if (ha_get_vm_fault(vm) != HA_FAULT(NONE))
         set_include(&ha->faulty, vm, included);
     if (vm->protect)
@@ -210,6 +215,7 @@ Skein__VmRecord *ha_edit(struct ha *ha, const char *uuid, const char *host, stru
     vm->name = xstrdup(uuid);
     vm->host = xstrdup(host);
     HA_SET(vm, state, HA_RECORD(STOPPED));
+    desired_set(vm, desired_make(DESIRED(OFF), DECIDED_BY(HOST), NULL), now);
     set_include(&ha->vms, vm, true);
     return vm;
 }
@@ -218,14 +224,14 @@ void ha_commit(struct ha *ha, Skein__VmRecord *vm, struct ha_time now)
 {
     if (ha->was_protected != (vm->protect != 0))
         ha->protected_revision = now.index;
+    if (text_is(vm->destination, vm->host))
+        free(TAKE_PTR(vm->destination));
     index_vm(ha, vm, true, now.index);
 }
 
 void ha_delete(struct ha *ha, Skein__VmRecord *vm, struct ha_time now)
 {
-    Skein__DeletedVm deleted;
-    if (now.with_disks && deleted_describe(ha, now.settings, vm, &deleted))
-        deleted_add(ha, &deleted);
+    deleted_remember(ha, vm, now);
     if (ha->was_protected)
         ha->protected_revision = now.index;
     set_include(&ha->vms, vm, false);
@@ -289,6 +295,12 @@ size_t ha_list_faulty_vms(const struct ha *ha, Skein__VmRecord *const **ret)
 {
     *ret = ha->faulty.items; /* likewise */
     return ha->faulty.n;
+}
+
+size_t ha_list_governed_vms(const struct ha *ha, Skein__VmRecord *const **ret)
+{
+    *ret = ha->governed.items; /* likewise */
+    return ha->governed.n;
 }
 
 size_t ha_vms_of(const struct ha *ha, const char *host, Skein__VmRecord *const **ret)
@@ -386,6 +398,16 @@ bool ha_is_proven_lost(const Skein__HostRecord *host)
 const Skein__VmHolder *ha_holder(const Skein__VmRecord *vm, const char *host)
 {
     return FIND_POINTER_BY_TEXT(vm->holders, vm->n_holders, host, host);
+}
+
+bool ha_vm_is_down(const Skein__VmRecord *vm)
+{
+    return vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(CRASHED);
+}
+
+bool ha_vm_runs_on_its_host(const Skein__VmRecord *vm)
+{
+    return vm->state == HA_RECORD(RUNNING) && ha_holder(vm, vm->host) != NULL;
 }
 
 Skein__VmFault ha_get_vm_fault(const Skein__VmRecord *vm)

@@ -3,6 +3,7 @@
 #include "agent/core/ha/deleted.h"
 #include "agent/core/ha/ha_priv.h"
 #include "agent/core/ha/protection.h"
+#include "agent/core/ha/records_0_7.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
@@ -29,12 +30,18 @@ static void distrust_vm(Skein__VmRecord *vm)
     ha_doubt_holders(vm);
 }
 
-static void adopt_vm(struct ha *ha, const Skein__VmRecord *old)
+static void adopt_vm(struct ha *ha, const Skein__VmRecord *old, struct ha_time now)
 {
     Skein__VmRecord record = *old;
     record.n_interruptions = 0;
-    HA_SET(&record, parking, HA_PARKING(NONE));
+    HA_SET(&record, parking, CLUSTER_TURN(NONE));
+    HA_SET(&record, missing, 0);
+    record.desired = record.starting = NULL;
+    record.destination = NULL;
     Skein__VmRecord *vm = (Skein__VmRecord *)codec_copy(&record.base);
+    /* A cluster shutdown is not restored. */
+    bool has_turn = desired_get_turn(old) != CLUSTER_TURN(NONE);
+    desired_set(vm, desired_of(has_turn ? vm : old), now);
     distrust_vm(vm);
     ha_insert_vm(ha, vm);
 }
@@ -51,7 +58,7 @@ void ha_import_backup(struct ha *ha, const struct ha *backup, const json_t *host
     }
     for (size_t i = 0, n = ha_vms(backup, &vms); i < n && !ha_is_full(ha); i++)
         if (ha_vm(ha, vms[i]->uuid) == NULL)
-            adopt_vm(ha, vms[i]);
+            adopt_vm(ha, vms[i], now);
     for (size_t i = 0; i < backup->n_deleted; i++)
         deleted_add(ha, backup->deleted[i]);
     for (size_t i = 0; i < backup->n_hosts; i++)
@@ -62,6 +69,21 @@ void ha_import_backup(struct ha *ha, const struct ha *backup, const json_t *host
         expect_report(ha, json_string_value(json_array_get(hosts, i)), 0);
     ha->protected_revision = now.index;
     ha_force_host_resync(ha, now);
+}
+
+void ha_import_stops(struct ha *ha, const struct ha *backup, struct ha_time now)
+{
+    Skein__VmRecord *const *vms;
+    for (size_t i = 0, n = ha_list_governed_vms(backup, &vms); i < n; i++) {
+        const Skein__VmRecord *known = ha_vm(ha, vms[i]->uuid);
+        if (known == NULL || !desired_is_stopped_by_skein(vms[i]->desired))
+            continue;
+        if (known->desired->target != DESIRED(OFF) || known->desired->by != NULL)
+            continue;
+        Skein__VmRecord *vm = ha_edit(ha, vms[i]->uuid, NULL, now);
+        desired_set(vm, *vms[i]->desired, now);
+        ha_commit(ha, vm, now);
+    }
 }
 
 void ha_distrust_inventory(struct ha *ha, const json_t *hosts, struct ha_time now)
@@ -129,7 +151,8 @@ bool ha_vm_is_missing(const Skein__VmRecord *vm)
 int ha_check_start_after_shutdown_or_restore(const struct ha *ha, const Skein__VmRecord *vm,
                                              struct err *err)
 {
-    if (vm->parking != HA_PARKING(NONE))
+    Skein__ClusterTurn turn = desired_get_turn(vm);
+    if (turn == CLUSTER_TURN(WAIT) || turn == CLUSTER_TURN(STOP))
         return err_set(err, ERR_CONFLICT,
                        "VM %s was stopped with the whole cluster; it starts with: skein cluster "
                        "start",
@@ -146,67 +169,68 @@ int ha_check_start_after_shutdown_or_restore(const struct ha *ha, const Skein__V
 
 /* ---- cluster shutdown and start ---- */
 
-static void mark_vm(struct ha *ha, const char *uuid, Skein__ClusterTurn mark, struct ha_time now)
-{
-    Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
-    HA_SET(vm, parking, mark);
-    ha_commit(ha, vm, now);
-}
-
 bool ha_vm_stops_with_cluster(const Skein__VmRecord *vm)
 {
     if (text_is(vm->obstacle, HA_OBSTACLE_MANAGED)) /* the VM's manager shuts it down */
         return false;
     bool is_restarting = vm->state == HA_RECORD(INTERRUPTED) && vm->protect && vm->n_holders > 0;
-    return vm->state == HA_RECORD(RUNNING) || is_restarting || vm->parking == HA_PARKING(START);
+    return vm->state == HA_RECORD(RUNNING) || is_restarting ||
+           desired_get_turn(vm) == CLUSTER_TURN(START);
 }
 
-void ha_mark_vms_for_cluster_shutdown(struct ha *ha, struct ha_time now)
+static void set_turn(struct ha *ha, const char *uuid, Skein__ClusterTurn turn, const char *user,
+                     struct ha_time now)
+{
+    Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
+    Skein__DesiredState next = desired_make(DESIRED(OFF_UNTIL), DECIDED_BY(CLUSTER), user);
+    desired_keep_precedence(&next, vm->desired);
+    HA_SET(&next, turn, turn);
+    desired_set(vm, next, now);
+    /* If high availability is disabled before the restart, the VM's host starts it instead. */
+    if (turn == CLUSTER_TURN(START) && vm->protect && vm->n_holders == 0)
+        ha_schedule_restart(vm, now);
+    ha_commit(ha, vm, now);
+}
+
+void ha_stop_vms_with_cluster(struct ha *ha, const char *user, struct ha_time now)
 {
     Skein__VmRecord *const *vms = NULL;
-    size_t n_vms = ha_vms(ha, &vms);
-    for (size_t i = 0; i < n_vms; i++) {
-        Skein__VmRecord *vm = vms[i];
-        /* Keep the state STOP while the VM may be shutting down, so that a later start waits. */
-        if (vm->parking != HA_PARKING(STOP) && ha_vm_stops_with_cluster(vm))
-            mark_vm(ha, vm->uuid, HA_PARKING(WAIT), now);
+    if (!now.keeps_desired) {
+        records_0_7_park_running_vms(ha, now);
+        return;
+    }
+    for (size_t i = 0, n = ha_vms(ha, &vms); i < n; i++) {
+        /* Keep the turn STOP while the VM may be shutting down, so that a later start waits. */
+        if (desired_get_turn(vms[i]) != CLUSTER_TURN(STOP) && ha_vm_stops_with_cluster(vms[i]))
+            set_turn(ha, vms[i]->uuid, CLUSTER_TURN(WAIT), user, now);
     }
 }
 
-void ha_set_vm_cluster_shutdown_state(struct ha *ha, const char *uuid, Skein__ClusterTurn mark,
-                                      struct ha_time now)
+void ha_give_cluster_turn(struct ha *ha, const char *uuid, Skein__ClusterTurn turn,
+                          const char *user, struct ha_time now)
 {
     const Skein__VmRecord *vm = ha_vm(ha, uuid);
     if (vm == NULL)
         return;
-    bool joins_shutdown = mark == HA_PARKING(STOP) && ha_vm_stops_with_cluster(vm);
-    if (vm->parking == HA_PARKING(NONE) && !joins_shutdown)
+    bool joins_shutdown = turn == CLUSTER_TURN(STOP) && ha_vm_stops_with_cluster(vm);
+    if (!now.keeps_desired)
+        records_0_7_set_parking(ha, uuid, turn, now);
+    else if (desired_get_turn(vm) != CLUSTER_TURN(NONE) || joins_shutdown)
+        set_turn(ha, uuid, turn, user, now);
+}
+
+void ha_end_cluster_stop(struct ha *ha, const char *uuid, struct ha_time now)
+{
+    const Skein__VmRecord *known = ha_vm(ha, uuid);
+    if (known == NULL || desired_get_turn(known) == CLUSTER_TURN(NONE))
         return;
-    if (mark != HA_PARKING(START) || !vm->protect) {
-        mark_vm(ha, uuid, mark, now);
+    if (!now.keeps_desired) {
+        records_0_7_set_parking(ha, uuid, CLUSTER_TURN(NONE), now);
         return;
     }
-    mark_vm(ha, uuid, HA_PARKING(NONE), now);
-    if (vm->n_holders == 0)
-        ha_request_restart(ha, uuid, now);
-}
-
-/* The VM has stopped on its host, and is recorded as running only because the other host of a
- * migration has not released it. That host's next report would record a shutdown by a user. */
-static bool is_only_held_elsewhere(const Skein__VmRecord *vm)
-{
-    return vm->state == HA_RECORD(RUNNING) && vm->n_holders > 0 && ha_holder(vm, vm->host) == NULL;
-}
-
-void ha_record_failed_cluster_start(struct ha *ha, const char *uuid, struct ha_time now)
-{
-    const Skein__VmRecord *vm = ha_vm(ha, uuid);
-    if (vm == NULL || vm->parking == HA_PARKING(NONE))
-        return;
-    bool has_failed = vm->parking == HA_PARKING(START) && vm->n_holders == 0;
-    /* The voters before 0.7.0 only clear the mark of a VM that has a holder. */
-    if (has_failed || (now.records_lost_protection && is_only_held_elsewhere(vm)))
-        ha_request_restart(ha, uuid, now);
+    Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
+    desired_end_stop(vm, now);
+    ha_commit(ha, vm, now);
 }
 
 void ha_force_host_resync(struct ha *ha, struct ha_time now)

@@ -12,15 +12,16 @@
 #ifndef SKEIN_AGENT_CORE_HA_WHOLE_H
 #define SKEIN_AGENT_CORE_HA_WHOLE_H
 
-#include "agent/core/ha/ha.h"
-
-#define HA_PARKING(mark) SKEIN__CLUSTER_TURN__TURN_##mark
+#include "agent/core/ha/desired.h"
 
 /* Restores the HA authorization and the records of the VMs that no host has reported. Does nothing
  * if high availability is enabled, because the inventory is then newer than the backup. hosts names
  * additional hosts on which a VM may be running. */
 void ha_import_backup(struct ha *ha, const struct ha *backup, const json_t *hosts,
                       struct ha_time now);
+/* Stops the VMs again that the backup has as stopped by a policy or a drain, if they have been off
+ * ever since this cluster has known them. */
+void ha_import_stops(struct ha *ha, const struct ha *backup, struct ha_time now);
 /* After a recovery, marks every VM as unverified and the listed hosts as unheard, and ends the
  * losses of those hosts. Does nothing if high availability is disabled. */
 void ha_distrust_inventory(struct ha *ha, const json_t *hosts, struct ha_time now);
@@ -37,16 +38,14 @@ int ha_check_start_after_shutdown_or_restore(const struct ha *ha, const Skein__V
 
 /* Returns true if the VM runs or is starting, and no other manager shuts it down. */
 bool ha_vm_stops_with_cluster(const Skein__VmRecord *vm);
-/* Marks the running VMs to be shut down and later started again. A stopped VM that an earlier
- * shutdown has marked stays marked. */
-void ha_mark_vms_for_cluster_shutdown(struct ha *ha, struct ha_time now);
-/* Changes the shutdown mark of a marked VM. For a protected VM, HA_PARKING(START) instead clears
- * the mark and schedules an HA restart. HA_PARKING(STOP) also applies to an unmarked VM that has
- * started since the shutdown began. */
-void ha_set_vm_cluster_shutdown_state(struct ha *ha, const char *uuid, Skein__ClusterTurn mark,
-                                      struct ha_time now);
-/* Records the VM as down if it has failed to start, or a migration's other host still holds it. */
-void ha_record_failed_cluster_start(struct ha *ha, const char *uuid, struct ha_time now);
+/* The running VMs are to be off until the cluster start. */
+void ha_stop_vms_with_cluster(struct ha *ha, const char *user, struct ha_time now);
+/* Lets a VM stop or start that is off until the cluster start. CLUSTER_TURN(STOP) also applies to a
+ * VM that has started since the shutdown began. */
+void ha_give_cluster_turn(struct ha *ha, const char *uuid, Skein__ClusterTurn turn,
+                          const char *user, struct ha_time now);
+/* The cluster start is done with the VM, which counts as down unless it runs. */
+void ha_end_cluster_stop(struct ha *ha, const char *uuid, struct ha_time now);
 /* Makes every host fetch its VM records from the leader again. */
 void ha_force_host_resync(struct ha *ha, struct ha_time now);
 

@@ -289,7 +289,7 @@ static void send_statement(struct reporter *r, struct step *s, Skein__HostStatem
     struct err err;
     Skein__InventorySync sync = SKEIN__INVENTORY_SYNC__INIT;
     CODEC_SET(m, sequence, r->synced->host->sequence + 1);
-    CODEC_SET(m, boot, s->conf->boot);
+    CODEC_SET(m, boot, r->observed != 0 ? r->boot : s->conf->boot);
     if (host_signed_make(s->conf->trust, s->conf->host, &m->base, s->now.wall, &sync.statement,
                          &err) < 0) {
         retry_later(r, s, err.msg);

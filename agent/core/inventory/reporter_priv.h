@@ -22,6 +22,11 @@ struct local_vm {
     Skein__HostSigned *definition; /* owned; NULL: it could not be read */
     msec read_again_at;            /* mono; not before */
 
+    bool was_seen_off; /* since this agent started */
+    bool is_leaving;   /* by a migration, when it was last listed */
+    bool was_deleted;  /* this agent has seen it disappear, and not by a migration */
+    msec gone_at;      /* mono: when it disappeared */
+
     bool recorded_as_running;
     uint64_t down_since_ms; /* of the last interruption in the VM's record */
     uint64_t doubted_in;    /* the number of observations that had begun when that was revoked */
@@ -53,6 +58,7 @@ struct reporter {
     struct local_vm *vms; /* sorted by UUID */
     size_t n_vms, cap_vms;
     uint64_t begun, observed; /* the numbers of the last observation that began, and that worked */
+    uint64_t boot;            /* of this host, as of the last observation */
     bool compared;            /* an observation has been taken before */
     uint64_t job;             /* of HV_DEFINITION; 0: none */
     char job_uuid[UUID_SIZE];

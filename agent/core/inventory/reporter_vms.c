@@ -8,6 +8,7 @@
 #include "agent/core/inventory/restart_record.h"
 #include "agent/core/orders/tags.h"
 #include "planner/core/model/metrics.h"
+#include "planner/core/model/tag_key.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
 
@@ -19,6 +20,8 @@
  * keeps the protection through a restart of the agent or of libvirtd. */
 #define GATE_WAIT_NEW_MS 3000
 #define GATE_WAIT_PROTECTED_MS 30000
+/* The destination of a migration gets this long to report the VM before it counts as missing. */
+#define ARRIVAL_WAIT_MS 5000
 #define STATEMENT_DEFINITION_BYTES (256u << 10)
 
 /* The upper half of a fingerprint covers the XML and the signing key. The lower half covers the
@@ -140,6 +143,10 @@ static void take_vm(struct reporter *r, const Skein__VmDetail *observed,
     vm->observed = r->observed;
     vm->presence = presence_of(observed);
     vm->fault = fault_of(observed);
+    vm->is_leaving = observed->leaving;
+    vm->was_deleted = false;
+    if (observed->state == SKEIN__VM_STATE__VM_STOPPED)
+        vm->was_seen_off = true;
     disk_keys_done(&vm->disks);
     disk_keys_add_vm(&vm->disks, observed);
     if (vm->detail != NULL && fingerprint == vm->fingerprint)
@@ -152,11 +159,13 @@ static void take_vm(struct reporter *r, const Skein__VmDetail *observed,
 
 /* Only a VM that was shut off can have been undefined on purpose. An active copy also disappears
  * when a migration fails. */
-static void take_disappearance(struct local_vm *vm)
+static void take_disappearance(struct local_vm *vm, msec now)
 {
     if (vm->detail == NULL)
         return;
     bool was_off = vm->presence == HA_PRESENCE(STOPPED) || vm->presence == HA_PRESENCE(CRASHED);
+    vm->was_deleted = was_off || !vm->is_leaving;
+    vm->gone_at = now;
     vm->presence = was_off ? HA_PRESENCE(REMOVED) : HA_PRESENCE(ABSENT);
     vm->read_fingerprint = 0;
     local_done(vm);
@@ -167,6 +176,8 @@ void reporter_vms_observe(struct reporter *r, const struct step *s)
     const struct view_host *own = view_find(r->view, s->conf->host);
     uint64_t signer = signer_digest(s->conf);
     size_t kept = 0;
+    bool has_boot = own != NULL && own->capability != NULL && own->capability->has_boot;
+    r->boot = has_boot ? own->capability->boot : s->conf->boot;
     for (size_t i = 0; own != NULL && i < own->n_vms; i++) {
         if (own->vms[i]->uuid == NULL || !uuid_is_valid(own->vms[i]->uuid))
             continue;
@@ -177,7 +188,7 @@ void reporter_vms_observe(struct reporter *r, const struct step *s)
     for (size_t i = 0; i < r->n_vms; i++) {
         struct local_vm *vm = &r->vms[i];
         if (vm->observed != r->observed)
-            take_disappearance(vm);
+            take_disappearance(vm, s->now.mono);
         /* Until the records are fetched, assume that the voters list the VM as running. */
         if (!r->compared)
             vm->recorded_as_running = true;
@@ -383,15 +394,17 @@ static bool is_active(Skein__VmPresence presence)
     return presence == HA_PRESENCE(RUNS) || presence == HA_PRESENCE(ACTIVE);
 }
 
-static bool presence_differs(const struct node_conf *conf, const Skein__VmRecord *record,
-                             Skein__VmPresence presence)
+static bool presence_differs(const struct reporter *r, const struct node_conf *conf,
+                             const Skein__VmRecord *record, Skein__VmPresence presence)
 {
     const Skein__VmHolder *holder = ha_holder(record, conf->host);
     if (is_active(presence))
-        return holder == NULL || holder->boot != conf->boot ||
+        return holder == NULL || holder->boot != r->boot ||
                (presence == HA_PRESENCE(RUNS) && !holder->runs);
     bool is_defined = presence == HA_PRESENCE(STOPPED) || presence == HA_PRESENCE(CRASHED);
     if (is_defined && ha_vm_is_missing(record) && !text_is(record->host, conf->host))
+        return true;
+    if (is_defined && record->missing && !ha_is_superseded(record, conf->host))
         return true;
     return holder != NULL || (record->state == HA_RECORD(RUNNING) && record->n_holders == 0 &&
                               strcmp(record->host, conf->host) == 0);
@@ -405,13 +418,13 @@ static bool fault_differs(const struct node_conf *conf, const Skein__VmRecord *r
 }
 
 /* Would a report that the VM is not defined here change its record (ha/statement.c)? */
-static bool absence_differs(const struct node_conf *conf, const Skein__VmRecord *record,
-                            Skein__VmPresence presence)
+static bool absence_differs(const struct reporter *r, const struct node_conf *conf,
+                            const Skein__VmRecord *record, Skein__VmPresence presence)
 {
     if (texts_contain_n(record->former_hosts, record->n_former_hosts, conf->host) ||
-        presence_differs(conf, record, presence))
+        presence_differs(r, conf, record, presence))
         return true;
-    if (strcmp(record->host, conf->host) != 0 || record->n_holders > 0)
+    if (strcmp(record->host, conf->host) != 0 || record->n_holders > 0 || record->missing)
         return false;
     if (record->state == HA_RECORD(INTERRUPTED))
         return presence == HA_PRESENCE(REMOVED) && !record->protect;
@@ -451,6 +464,16 @@ static bool disks_differ(const struct step *s, const struct local_vm *vm,
     return strcmp(record->host, s->conf->host) == 0 && !written_disks_equal(record->disks, disks);
 }
 
+/* The voters need to know whether a user has started the VM, and against which policies. */
+static void describe_start(const struct local_vm *vm, Skein__VmReport *report)
+{
+    const Skein__Tag *tag =
+        FIND_POINTER_BY_TEXT(vm->detail->tags, vm->detail->n_tags, key, TAG_POWER_POLICY);
+    report->power_policy = tag != NULL ? tag->value : NULL;
+    if (vm->detail->autostart && !vm->was_seen_off)
+        CODEC_SET(report, by_autostart, 1);
+}
+
 static void report_present(struct reporter *r, const struct step *s, struct local_vm *vm,
                            size_t *definition_bytes, Skein__HostStatement *m)
 {
@@ -465,6 +488,8 @@ static void report_present(struct reporter *r, const struct step *s, struct loca
     report.fault = vm->fault;
     CODEC_SET(&report, vcpus, vm->detail->vcpus);
     CODEC_SET(&report, memory_mib, vm->detail->memory_mib);
+    if (vm->presence == HA_PRESENCE(RUNS))
+        describe_start(vm, &report);
     /* Descriptions wait until all definitions are read, so that they share a statement. */
     bool described = r->job == 0 && *definition_bytes < STATEMENT_DEFINITION_BYTES &&
                      describe(r, s, vm, record, &report);
@@ -473,25 +498,34 @@ static void report_present(struct reporter *r, const struct step *s, struct loca
     if (disks_differ(s, vm, record, &disks))
         report.disks = &disks;
     if (described || report.disks != NULL || record == NULL ||
-        presence_differs(s->conf, record, vm->presence) ||
+        presence_differs(r, s->conf, record, vm->presence) ||
         fault_differs(s->conf, record, vm->fault))
         add_report(m, &report);
 }
 
-/* The record of a VM that is down or waits for a cluster start follows an offline migration as soon
- * as the source reports (state/inventory.c). An observation that began before the record arrived
- * may lack the VM, and its report would delete the record. */
+/* A record follows a migration as soon as the source reports. An observation that began before the
+ * record arrived may lack the VM. */
 static bool may_have_just_arrived(struct reporter *r, const struct step *s,
                                   const Skein__VmRecord *record)
 {
-    bool is_wanted = record->state != HA_RECORD(STOPPED) || record->parking != HA_PARKING(NONE);
-    if (!is_wanted || record->n_holders > 0 || !text_is(record->host, s->conf->host))
+    if (desired_of(record).target == DESIRED(OFF) || !text_is(record->host, s->conf->host))
+        return false;
+    if (record->n_holders > 0 && record->holders[0]->boot != 0)
         return false;
     const struct local_vm *known = reporter_vms_find(r, record->uuid);
     if (known != NULL)
         return r->observed <= known->doubted_in;
     find_or_add(r, record->uuid)->doubted_in = r->begun;
     return true;
+}
+
+/* Another holder is the migration's destination, which has then reported. */
+static bool awaits_destination(const struct step *s, const struct local_vm *vm,
+                               const Skein__VmRecord *record)
+{
+    if (vm == NULL || !vm->is_leaving || record->n_holders != 1)
+        return false;
+    return text_is(record->host, s->conf->host) && s->now.mono - vm->gone_at < ARRIVAL_WAIT_MS;
 }
 
 static void report_absent(struct reporter *r, const struct step *s, const Skein__VmRecord *record,
@@ -501,10 +535,14 @@ static void report_absent(struct reporter *r, const struct step *s, const Skein_
         return;
     const struct local_vm *vm = reporter_vms_find(r, record->uuid);
     Skein__VmReport report = SKEIN__VM_REPORT__INIT;
+    if (awaits_destination(s, vm, record))
+        return;
     report.uuid = record->uuid;
+    if (vm == NULL || !vm->was_deleted)
+        CODEC_SET(&report, unexplained, 1);
     CODEC_SET(&report, presence, vm != NULL ? vm->presence : HA_PRESENCE(ABSENT));
     if ((vm == NULL || vm->detail == NULL) && !is_claimed(r, record->uuid) &&
-        absence_differs(s->conf, record, report.presence))
+        absence_differs(r, s->conf, record, report.presence))
         add_report(m, &report);
 }
 

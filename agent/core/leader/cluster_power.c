@@ -48,7 +48,7 @@ static bool is_seen_running(const struct round *r, const Skein__VmRecord *vm)
  * started just before the command, or since. */
 static bool has_started_late(const Skein__VmRecord *vm)
 {
-    return vm->parking == HA_PARKING(NONE) && ha_vm_stops_with_cluster(vm);
+    return desired_get_turn(vm) == CLUSTER_TURN(NONE) && ha_vm_stops_with_cluster(vm);
 }
 
 /* Returns {name or UUID: true} for each VM that a running VM depends on (tag ha.after). */
@@ -56,7 +56,7 @@ static json_t *list_needed(const struct round *r, Skein__VmRecord *const *vms, s
 {
     json_t *needed = json_object();
     for (size_t i = 0; i < n; i++) {
-        bool stops = vms[i]->parking != HA_PARKING(NONE) || has_started_late(vms[i]);
+        bool stops = desired_get_turn(vms[i]) != CLUSTER_TURN(NONE) || has_started_late(vms[i]);
         if (!stops || !is_seen_running(r, vms[i]))
             continue;
         if (shutdown_proof_has_crashed(r->view, vms[i]->host, vms[i]->uuid))
@@ -88,7 +88,7 @@ static void plan_shutdown(struct round *r)
     if (r->power->n_agents == 0)
         list_agents(r);
     for (size_t i = 0; i < n; i++) {
-        bool waits = vms[i]->parking == HA_PARKING(WAIT) || has_started_late(vms[i]);
+        bool waits = desired_get_turn(vms[i]) == CLUSTER_TURN(WAIT) || has_started_late(vms[i]);
         if (waits && json_object_get(needed, vms[i]->name) == NULL &&
             json_object_get(needed, vms[i]->uuid) == NULL)
             add_uuid(r->step.due, &r->step.n_due, vms[i]);
@@ -131,22 +131,26 @@ static bool is_known_to_run(const struct round *r, const Skein__VmRecord *vm)
     return reports_has_list_since_reconnection(h) && reports_has_listed_vms(h, ordered_at);
 }
 
-/* A host that has just returned gets the whole time to start its VMs. */
-static void note_returned_hosts(const struct round *r, Skein__VmRecord *const *vms, size_t n_vms)
+/* The time for the remaining VMs begins again when a VM has started or a host has returned. */
+static void note_progress(const struct round *r, Skein__VmRecord *const *vms, size_t n_vms)
 {
-    size_t n_awaited = 0;
-    for (size_t i = 0; i < n_vms; i++)
-        n_awaited +=
-            vms[i]->parking != HA_PARKING(NONE) && judge_host(r, vms[i]) == START_HOST_AWAITED;
-    if (n_awaited != r->d->cluster_power.n_awaited)
+    size_t n_left = 0, n_awaited = 0;
+    for (size_t i = 0; i < n_vms; i++) {
+        if (desired_get_turn(vms[i]) == CLUSTER_TURN(NONE))
+            continue;
+        n_left++;
+        n_awaited += judge_host(r, vms[i]) == START_HOST_AWAITED;
+    }
+    if (n_left != r->d->cluster_power.n_left || n_awaited != r->d->cluster_power.n_awaited)
         r->d->cluster_power.started_at = r->s->now.mono;
+    r->d->cluster_power.n_left = n_left;
     r->d->cluster_power.n_awaited = n_awaited;
 }
 
 static bool should_give_up(const struct round *r, const Skein__VmRecord *vm, bool may_stop)
 {
     enum start_host host = judge_host(r, vm);
-    if (host == START_HOST_AWAITED)
+    if (host == START_HOST_AWAITED && !desired_awaits_recovery(vm))
         return false;
     if (host == START_HOST_WRITTEN_OFF)
         return true;
@@ -169,27 +173,23 @@ static void plan_start(struct round *r)
     r->step.ends = true;
     Skein__VmRecord *const *vms = NULL;
     size_t n_vms = ha_vms(state_ha(r->state), &vms);
-    note_returned_hosts(r, vms, n_vms);
+    note_progress(r, vms, n_vms);
     for (size_t i = 0; i < n_vms; i++) {
         Skein__VmRecord *vm = vms[i];
-        if (vm->parking == HA_PARKING(NONE))
+        if (desired_get_turn(vm) == CLUSTER_TURN(NONE))
             continue;
         r->step.ends = false;
-        if (awaits_outcome_of_disk_move(r, vm)) {
+        if (vm->missing || awaits_outcome_of_disk_move(r, vm)) {
             add_uuid(r->step.done, &r->step.n_done, vm);
             continue;
         }
         /* If the cluster start interrupted a cluster shutdown, the guest may still be stopping. */
-        bool may_stop = vm->parking == HA_PARKING(STOP) && idle < (msec)r->power->timeout_ms;
-        /* A VM that has become protected since its turn can start only through a recovery. */
-        bool is_starting = vm->parking == HA_PARKING(START) && !vm->protect;
-        if (vm->n_holders == 0 && !is_starting) {
+        bool may_stop =
+            desired_get_turn(vm) == CLUSTER_TURN(STOP) && idle < (msec)r->power->timeout_ms;
+        if (vm->n_holders == 0 && desired_get_turn(vm) != CLUSTER_TURN(START)) {
             if (may_start(r, vm))
                 add_uuid(r->step.due, &r->step.n_due, vm);
-        } else if (is_known_to_run(r, vm) && !may_stop) {
-            add_uuid(r->step.done, &r->step.n_done, vm);
-            r->d->cluster_power.started_at = r->s->now.mono;
-        } else if (should_give_up(r, vm, may_stop)) {
+        } else if ((is_known_to_run(r, vm) && !may_stop) || should_give_up(r, vm, may_stop)) {
             add_uuid(r->step.done, &r->step.n_done, vm);
         }
     }

@@ -93,11 +93,6 @@ void leader_get_shutdown_progress(const struct leader *d, const struct progress_
 
 /* ---- start ---- */
 
-static bool is_down(const Skein__VmRecord *vm)
-{
-    return vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(CRASHED);
-}
-
 /* Examples are an I/O error, because the storage is not back yet, and a broken migration. */
 static bool is_paused_by_fault(const struct progress_context *c, const Skein__VmRecord *vm)
 {
@@ -121,8 +116,8 @@ static void describe_start(const struct progress_context *c, struct progress *re
     Skein__VmRecord *const *records;
     for (size_t i = 0, n = ha_vms(state_ha(c->state), &records); i < n; i++) {
         const Skein__VmRecord *vm = records[i];
-        if (vm->parking == HA_PARKING(NONE) && !(is_down(vm) && vm->protect)) {
-            if (is_down(vm))
+        if (desired_get_turn(vm) == CLUSTER_TURN(NONE) && !(ha_vm_is_down(vm) && vm->protect)) {
+            if (ha_vm_is_down(vm))
                 progress_add_name(&down, vm->name);
             else if (is_on_written_off_host(c, vm))
                 progress_add_name(&unknown, vm->name);

@@ -14,7 +14,6 @@
 #include "agent/core/state/cluster.h"
 #include "agent/core/state/exclusion.h"
 #include "agent/core/state/scheduled_drains.h"
-#include "agent/core/state/stopped_vms.h"
 
 struct leader *leader_new(const struct node_conf *conf)
 {

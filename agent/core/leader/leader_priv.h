@@ -68,6 +68,7 @@ struct leader {
         uint64_t index;            /* log index of the cluster shutdown or start */
         msec look_at, progress_at; /* mono */
         msec started_at;           /* mono: when a VM last started, or an awaited host returned */
+        size_t n_left;             /* the VMs that have yet to start */
         size_t n_awaited;          /* the VMs whose hosts are awaited */
         msec down_since; /* mono: when this leader first saw the shutdown; 0: there is none */
         struct progress progress; /* as of the last look */

@@ -9,7 +9,6 @@
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/capacity.h"
 #include "agent/core/state/hosts.h"
-#include "agent/core/state/stopped_vms.h"
 #include "planner/core/model/tag_values.h"
 #include "planner/core/quorum.h"
 

@@ -11,8 +11,8 @@
 #include "agent/core/plan/plan.h"
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/backoff.h"
+#include "agent/core/state/desired.h"
 #include "agent/core/state/state.h"
-#include "agent/core/state/stopped_vms.h"
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/model/network.h"
 #include "planner/core/model/policy_text.h"
@@ -224,17 +224,15 @@ static void add_rules(json_t *list, const struct state *state, msec wall)
 
 static void add_start_back_offs(json_t *rules, const struct state *state, msec now)
 {
-    Skein__StoppedVm *const *records;
-    for (size_t i = stopped_vms_list(state, &records); i-- > 0;) {
-        msec until = stopped_vm_get_retry_time(state, records[i]);
+    for (struct governed_cursor at = {0}; state_next_governed_vm(state, &at);) {
+        msec until = state_get_start_retry_time(state, &at.desired);
         if (until <= now)
             continue;
         _cleanup_(freep) char *name =
             xasprintf(MODEL_BACK_OFF "the start of %.60s has failed, and is repeated at %s",
-                      records[i]->vm, TIME_TEXT(until));
-        json_array_append_new(rules,
-                              json_pack("{s:s, s:s, s:s, s:[s]}", "name", name, "type", "keep",
-                                        "enforcement", "must", "vms", records[i]->uuid));
+                      at.vm->name, TIME_TEXT(until));
+        json_array_append_new(rules, json_pack("{s:s, s:s, s:s, s:[s]}", "name", name, "type",
+                                               "keep", "enforcement", "must", "vms", at.vm->uuid));
     }
 }
 

@@ -12,8 +12,8 @@
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/plan/work.h"
+#include "agent/core/state/desired.h"
 #include "agent/core/state/state.h"
-#include "agent/core/state/stopped_vms.h"
 #include "agent/core/state/timeline.h"
 #include "planner/core/model/drain_fallback.h"
 #include "proto/base/order.h"
@@ -251,14 +251,30 @@ static struct model_vm *add_vm(struct fleet_model *fleet, const struct view_host
     return o;
 }
 
-/* A policy can start only the VMs that it has shut down. */
-static void put_stopped_by(struct fleet_model *fleet, const struct state *state)
+static void put_precedence(struct fleet_model *fleet, struct model_vm *vm,
+                           const Skein__DesiredState *desired, const struct moment *now)
 {
-    Skein__StoppedVm *const *records;
-    for (size_t i = stopped_vms_list(state, &records); i-- > 0;) {
-        struct model_vm *vm = fleet_find_vm(fleet, records[i]->uuid);
-        if (vm != NULL && vm->state == VM_STOPPED)
-            vm->stopped_by = stopped_vm_get_policy(records[i]);
+    _cleanup_(buf_done) struct buf policies = {0};
+    for (size_t i = 0; i < desired->n_overrides; i++)
+        buf_addf(&policies, "%s%s", i > 0 ? "," : "", desired->overrides[i]);
+    if (policies.data != NULL)
+        vm->runs_despite = fleet_copy_text(fleet, policies.data);
+    if ((msec)desired->until_ms > now->wall)
+        vm->runs_until = reported_time(in_world(now, desired->until_ms));
+}
+
+/* A policy can start only the VMs that it has shut down, and must respect a user's start. */
+static void put_desired_states(struct fleet_model *fleet, const struct state *state,
+                               const struct moment *now)
+{
+    for (struct governed_cursor at = {0}; state_next_governed_vm(state, &at);) {
+        struct model_vm *vm = fleet_find_vm(fleet, at.vm->uuid);
+        if (vm == NULL)
+            continue;
+        if (vm->state == VM_STOPPED)
+            vm->stopped_by = desired_get_policy(&at.desired);
+        else
+            put_precedence(fleet, vm, &at.desired, now);
     }
 }
 
@@ -465,7 +481,7 @@ void fleet_add_vms(struct fleet_model *fleet, const struct view *view, const str
         put_obstacles(fleet, vm, vms[i].vm, &obstacles);
         put_second_copy(fleet, vm, &vms[i]);
     }
-    put_stopped_by(fleet, state);
+    put_desired_states(fleet, state, now);
     free(obstacles.stale);
     free(obstacles.nvram);
     free(h.items);

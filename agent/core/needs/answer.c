@@ -6,6 +6,7 @@
 #include "agent/core/base/task.h"
 #include "agent/core/needs/drains.h"
 #include "agent/core/needs/needs.h"
+#include "agent/core/needs/stopped_vms.h"
 #include "planner/core/plan/empty_plan.h"
 #include "proto/json_read.h"
 
@@ -464,8 +465,12 @@ static void hear_policy(struct needs *needs, struct step *s, const struct view *
         question_set_outcome(&e->q, s, failure->msg);
         return;
     }
-    if (failure == NULL && !e->in_shadow)
+    if (failure == NULL && !e->in_shadow) {
+        struct needs_pass pass = {.needs = needs, .s = s, .view = view, .state = state};
+        _cleanup_json_ json_t *health = json_loads(or_empty(e->q.health), 0, NULL);
+        needs_release_for_policy(&pass, e->policy, json_at(health, "releases"));
         withdraw_unwanted_shutdowns(needs, s, view, state, e);
+    }
     if (e == planning_get_drain_policy_evaluator(needs->planning)) {
         needs_drain_note_answer(needs, &e->q, nothing);
         unseen_drain = needs_drain_explain_unseen(needs, s, view, state);

@@ -1,65 +1,140 @@
 #include "agent/core/needs/stopped_vms.h"
 
 #include "agent/core/fleet/reports.h"
+#include "agent/core/needs/stopped_vms_0_7.h"
+#include "agent/core/state/desired.h"
+#include "agent/core/state/disk_moves.h"
 #include "agent/core/state/hosts.h"
-#include "agent/core/state/stopped_vms.h"
+#include "proto/json_read.h"
 #include "proto/plan_classes.h"
 
 #define PRODUCER "start"
-#define FORGET_KEY "stopped VMs"
-#define FORGET_MAX 500   /* records in one log entry */
-#define REQUEST_MAX 1000 /* VMs; the worker skips those that cannot start */
-/* A guest that has not followed the request to shut down may still do so within this time. */
-#define LATE_SHUTDOWN_MS (15 * (msec)60000)
+#define RELEASE_KEY "release"
+#define RELEASES_MAX 500   /* in one log entry */
+#define REQUEST_MAX 1000   /* VMs; the worker skips those that cannot start */
+#define DEAD_HOST_MS 30000 /* outlasts a restart of the host's agent */
 #define RETRY_MS 10000
 #define RETRY_MS_PER_HOST 30 /* a snapshot costs more in a large cluster */
 
-/* ---- obsolete records ---- */
+/* ---- releases ---- */
 
-static bool is_obsolete(const struct needs_pass *pass, const Skein__StoppedVm *record)
+struct releases {
+    Skein__VmRelease items[RELEASES_MAX], *pointers[RELEASES_MAX];
+    size_t n;
+};
+
+static void add_release(struct releases *list, const Skein__VmRecord *vm, const char *policy)
 {
-    const struct view_host *host = NULL;
-    if (term_is_recent(pass->s, (msec)record->changed_ms, record->confirmed ? 0 : LATE_SHUTDOWN_MS))
-        return false;
-    const Skein__VmDetail *vm = view_vm(pass->view, record->uuid, &host);
-    if (vm != NULL)
-        return vm->state == SKEIN__VM_STATE__VM_RUNNING && reports_are_current(host, pass->s);
-    if (state_host_is_removed(pass->state, record->host))
-        return true;
-    /* The inventory also knows the VMs of hosts that are off, and of migrations under way. */
-    return ha_vm(state_ha(pass->state), record->uuid) == NULL &&
-           reports_are_current(view_find(pass->view, record->host), pass->s);
+    if (list->n == RELEASES_MAX)
+        return;
+    Skein__VmRelease *release = &list->items[list->n];
+    skein__vm_release__init(release);
+    release->uuid = vm->uuid;
+    release->policy = (char *)policy;
+    CODEC_SET(release, changed_ms, vm->desired->changed_ms);
+    list->pointers[list->n++] = release;
 }
 
-static void forget_obsolete_records(struct needs_pass *pass)
+static void propose_releases(struct term *term, struct step *s, const char *key,
+                             struct releases *list)
 {
-    Skein__StoppedVm *const *records, *obsolete[FORGET_MAX];
-    Skein__StoppedVms list = SKEIN__STOPPED_VMS__INIT;
-    struct term *term = pass->needs->term;
-    if (term_is_busy(term, FORGET_KEY))
+    Skein__VmReleases m = SKEIN__VM_RELEASES__INIT;
+    m.vms = list->pointers;
+    m.n_vms = list->n;
+    if (m.n_vms > 0 && !term_is_busy(term, key))
+        term_propose(term, s, key, LEADER_ENTRY(RELEASES, releases, &m));
+}
+
+/* Returns true if the guest has ignored the request to shut down, or has started again unnoticed.
+ */
+static bool still_runs(const struct needs_pass *pass, const Skein__VmRecord *vm)
+{
+    const Skein__DesiredState *stop = vm->desired;
+    if (term_is_recent(pass->s, (msec)stop->changed_ms, stop->confirmed ? 0 : LATE_SHUTDOWN_MS))
+        return false;
+    if (!ha_vm_runs_on_its_host(vm))
+        return false;
+    msec since = reports_since_wall(pass->s, (msec)stop->changed_ms);
+    return reports_has_active_vm(view_find(pass->view, vm->host), pass->s, vm->uuid, since) ==
+           TRI_YES;
+}
+
+static bool is_host_dead(const struct needs_pass *pass, const char *name)
+{
+    enum host_condition condition = reports_judge_by_name(pass->view, pass->state, pass->s, name);
+    if (condition == CONDITION_ASLEEP) {
+        const Skein__HostPower *power = state_power(pass->state, name);
+        return power != NULL && power->wake_failed_ms != 0;
+    }
+    if (condition != CONDITION_UNREACHABLE)
+        return condition == CONDITION_OFF;
+    const struct view_host *host = view_find(pass->view, name);
+    msec silence = host != NULL ? view_silence(host, pass->s->now) : -1;
+    if (silence < 0)
+        silence = pass->s->now.mono - pass->needs->term->began;
+    return silence >= timer_period(&pass->s->now, DEAD_HOST_MS);
+}
+
+/* Returns true if only high availability can start the VM. That needs no proof that the host is
+ * off, because its start gate refuses a protected VM of which it is no holder. */
+static bool needs_recovery(const struct needs_pass *pass, const Skein__VmRecord *vm)
+{
+    struct err ignored;
+    if (!vm->protect || vm->n_holders > 0 || vm->missing || !is_host_dead(pass, vm->host))
+        return false;
+    /* A restart would override the hold. */
+    if (admin_hold(state_admin(pass->state), vm->uuid, pass->s->now.wall) != NULL)
+        return false;
+    return disk_move_check_restart(pass->state, vm, &ignored) == 0;
+}
+
+static void release_vms(struct needs_pass *pass)
+{
+    struct releases list;
+    list.n = 0;
+    for (struct governed_cursor at = {0}; state_next_governed_vm(pass->state, &at);) {
+        if (!desired_is_stopped_by_skein(&at.desired) && !desired_is_stopping(&at.desired))
+            continue;
+        bool is_due = state_stop_has_ended(pass->state, &at.desired);
+        if (still_runs(pass, at.vm) || (is_due && needs_recovery(pass, at.vm)))
+            add_release(&list, at.vm, NULL);
+    }
+    propose_releases(pass->needs->term, pass->s, RELEASE_KEY, &list);
+}
+
+void needs_release_for_policy(struct needs_pass *pass, const char *policy, const json_t *uuids)
+{
+    struct releases list;
+    char key[LEADER_KEY_SIZE];
+    if (state_cluster_version(pass->state) < CLUSTER_VERSION_0_8)
         return;
-    size_t n = stopped_vms_list(pass->state, &records);
-    for (size_t i = 0; i < n && list.n_vms < FORGET_MAX; i++)
-        if (is_obsolete(pass, records[i]))
-            obsolete[list.n_vms++] = records[i];
-    list.vms = obsolete;
-    if (list.n_vms > 0)
-        term_propose(term, pass->s, FORGET_KEY,
-                     LEADER_ENTRY(FORGET_STOPPED_VMS, forget_stopped_vms, &list));
+    list.n = 0;
+    JSON_EACH (uuid, uuids) {
+        const Skein__VmRecord *vm = ha_vm(state_ha(pass->state), or_empty(json_string_value(uuid)));
+        if (vm == NULL)
+            continue;
+        const Skein__DesiredState *desired = vm->desired;
+        bool is_stopped = text_is(desired_get_policy(desired), policy);
+        if (is_stopped ? needs_recovery(pass, vm)
+                       : texts_contain_n(desired->overrides, desired->n_overrides, policy))
+            add_release(&list, vm, policy);
+    }
+    snprintf(key, sizeof key, RELEASE_KEY " %s", policy);
+    propose_releases(pass->needs->term, pass->s, key, &list);
 }
 
 /* ---- starts ---- */
 
-static bool awaits_start(const struct needs_pass *pass, const Skein__StoppedVm *record)
+static bool awaits_start(const struct needs_pass *pass, const struct governed_cursor *at)
 {
     const struct view_host *host;
-    if (!stopped_vm_is_due(pass->state, record))
+    if (!state_stop_has_ended(pass->state, &at->desired) || at->vm->missing)
         return false;
-    const Skein__VmDetail *vm = view_vm(pass->view, record->uuid, &host);
+    const Skein__VmDetail *vm = view_vm(pass->view, at->vm->uuid, &host);
     /* The last list of a failed host can still show the VM from before its restart elsewhere. */
     if (vm != NULL && vm->state != SKEIN__VM_STATE__VM_STOPPED && view_reachable(host))
         return false;
-    return pass->s->now.wall >= stopped_vm_get_retry_time(pass->state, record);
+    return pass->s->now.wall >= state_get_start_retry_time(pass->state, &at->desired);
 }
 
 /* The hosts need a moment to report what the last plan has done. */
@@ -73,23 +148,20 @@ static bool has_recent_plan(const struct needs_pass *pass)
 
 static json_t *make_request(const struct needs_pass *pass)
 {
-    Skein__StoppedVm *const *records;
     json_t *vms = json_array(), *reason = NULL;
-    size_t n = stopped_vms_list(pass->state, &records);
-    for (size_t i = 0; i < n && json_array_size(vms) < REQUEST_MAX; i++) {
-        if (!awaits_start(pass, records[i]))
+    struct governed_cursor at = {0};
+    while (json_array_size(vms) < REQUEST_MAX && state_next_governed_vm(pass->state, &at)) {
+        if (!awaits_start(pass, &at))
             continue;
-        json_array_append_new(vms, json_string(records[i]->uuid));
+        json_array_append_new(vms, json_string(at.vm->uuid));
         if (reason != NULL)
             continue;
-        if (stopped_vm_get_policy(records[i]) != NULL)
-            reason =
-                json_sprintf("policy %s is no longer on, so the VMs that it stopped start again",
-                             records[i]->by);
+        if (at.desired.source == DECIDED_BY(POLICY))
+            reason = json_sprintf(
+                "policy %s is no longer on, so the VMs that it stopped start again", at.desired.by);
         else
-            reason =
-                json_sprintf("the drain of %s has ended, so the VMs that it stopped start again",
-                             records[i]->by);
+            reason = json_sprintf(
+                "the drain of %s has ended, so the VMs that it stopped start again", at.desired.by);
     }
     return json_pack("{s:s, s:s, s:o, s:o*}", "kind", "start", "class", PLAN_CLASS_START, "vms",
                      vms, "reason", reason);
@@ -106,13 +178,15 @@ static msec plan_starts(struct needs_pass *pass, const struct need *need)
 void needs_state_stopped_vms(struct needs_pass *pass)
 {
     static const struct producer producer = {PRODUCER, plan_starts};
-    Skein__StoppedVm *const *records;
     bool is_needed = false;
     if (!pass->can_plan)
         return;
-    forget_obsolete_records(pass);
-    for (size_t i = stopped_vms_list(pass->state, &records); i-- > 0 && !is_needed;)
-        is_needed = awaits_start(pass, records[i]);
+    if (state_cluster_version(pass->state) >= CLUSTER_VERSION_0_8)
+        release_vms(pass);
+    else
+        needs_0_7_forget_stopped_vms(pass);
+    for (struct governed_cursor at = {0}; !is_needed && state_next_governed_vm(pass->state, &at);)
+        is_needed = awaits_start(pass, &at);
     if (is_needed)
         need_queue_state(&pass->needs->queue, &producer, WORK_START, NULL, NULL);
     else

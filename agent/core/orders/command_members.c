@@ -6,6 +6,7 @@
 #include "agent/core/orders/gate.h"
 #include "agent/core/orders/library.h"
 #include "agent/core/orders/rulebook.h"
+#include "agent/core/orders/start_request.h"
 #include "agent/core/orders/tokens.h"
 #include "planner/core/model/rule_types.h"
 #include "planner/core/model/sites.h"
@@ -167,6 +168,8 @@ MEMBERS(migrate_members,
     OBJECT("parameters", "The migration settings (default: chosen by Skein).", .members = parameters_members),
     FLAG("start", "Start the VM on the destination instead. Excludes parameters and with.",
          .reader_checks = "'enum': [true]"),
+    NUMBER("run_for_seconds", "With start: how long no policy stops the VM (default: until its next stop).",
+           .max = START_RUN_FOR_MAX_S),
     TEXT("source", "With start and placement: the domain XML of a new VM. Requires the admin role.",
          .format = &any_text),
     OBJECT("placement", "With source: the VM as in POST /v1/placements, including its uuid."),

@@ -99,6 +99,8 @@ static int read_request(const json_t *command, struct gate_vote *v, struct err *
         return -(int)err->code;
     if (!uuid_is_valid(v->uuid))
         return err_set(err, ERR_INVALID, "command: \"uuid\" is not a UUID");
+    if (start_request_read_duration(command, &v->run_for, err) < 0)
+        return -(int)err->code;
     int rc = start_request_in(command) ? start_request_read(command, v->parameters, err)
                                        : read_how(command, v, err);
     return rc < 0 ? rc : read_group(command, v, err);

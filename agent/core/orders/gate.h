@@ -57,6 +57,7 @@ struct gate_vote {
     char parameters[GATE_PARAMETERS_MAX];           /* migrate: how, as JSON; "": as is best */
     char with[GATE_GROUP_MAX][UUID_SIZE]; /* migrate: other VMs that move to the same host */
     size_t n_with;
+    msec run_for;                 /* start: how long policies leave the VM running; 0: not given */
     bool privileged;              /* the VM gets host access, so several admins may have to sign */
     char reason[GATE_REASON_MAX]; /* may be empty */
     char ticket[GATES_TICKET_MAX + 1]; /* approve; may be empty */

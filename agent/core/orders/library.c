@@ -186,6 +186,12 @@ const Skein__Vote *library_get_policy_pause_command(const struct library *l)
     return l->pause;
 }
 
+bool library_is_on(const struct library *library, const char *name)
+{
+    const Skein__PolicyRecord *r = library_find(library, name);
+    return r != NULL && r->active != NULL && r->switched_to == NULL;
+}
+
 bool library_policy_is_switched_to(const Skein__PolicyRecord *r, const char *to)
 {
     return r != NULL && r->switched_to != NULL && strcmp(r->switched_to, to) == 0;

@@ -61,6 +61,8 @@ const Skein__PolicyRecord *library_find(const struct library *l, const char *nam
 const Skein__Vote *library_get_policy_pause_command(const struct library *l);
 /* Returns true if the policy was switched to `to`, which is "off" or "shadow". r may be NULL. */
 bool library_policy_is_switched_to(const Skein__PolicyRecord *r, const char *to);
+/* Returns true if the policy has an active version, and is neither off nor in shadow mode. */
+bool library_is_on(const struct library *library, const char *name);
 /* Returns 0 if a plan of this policy and class may run. Pausing policies does not stop drains. */
 int library_check_policy_may_run_plan(const struct library *l, const char *policy,
                                       const char *class, struct err *err);

@@ -1,5 +1,7 @@
 #include "agent/core/orders/start_request.h"
 
+#include "agent/core/orders/command.h"
+
 #include <stdio.h>
 
 #define PREFIX "{\"start\":"
@@ -35,6 +37,17 @@ int start_request_read(const json_t *command, char ret[START_PARAMETERS_SIZE], s
                        "command: a new VM requires its XML in \"source\", and a \"placement\" with "
                        "the VM's UUID");
     write_parameters(json_string_value(source), ret);
+    return 0;
+}
+
+int start_request_read_duration(const json_t *command, msec *ret, struct err *err)
+{
+    int64_t seconds = 0;
+    if (command_number(command, "run_for_seconds", START_RUN_FOR_MAX_S, &seconds, err) < 0)
+        return -(int)err->code;
+    if (seconds > 0 && !start_request_in(command))
+        return err_set(err, ERR_INVALID, "command: \"run_for_seconds\" requires \"start\"");
+    *ret = seconds * 1000;
     return 0;
 }
 

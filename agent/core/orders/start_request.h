@@ -11,11 +11,14 @@
 
 #include "agent/core/plan/plan.h"
 
+#define START_RUN_FOR_MAX_S 31536000 /* a year */
 #define START_PARAMETERS_SIZE (HASH_HEX_SIZE + 16)
 
 /* Does the command have any member of a start request? */
 bool start_request_in(const json_t *command);
 int start_request_read(const json_t *command, char ret[START_PARAMETERS_SIZE], struct err *err);
+/* Reads "run_for_seconds". *ret is 0 without that member. */
+int start_request_read_duration(const json_t *command, msec *ret, struct err *err);
 
 /* parameters may be NULL. */
 bool start_request_is(const char *parameters);

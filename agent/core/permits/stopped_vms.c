@@ -1,7 +1,7 @@
 #include "agent/core/permits/stopped_vms.h"
 
 #include "agent/core/orders/tags.h"
-#include "agent/core/state/stopped_vms.h"
+#include "agent/core/state/desired.h"
 #include "planner/core/constraints/fit.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
@@ -39,7 +39,11 @@ static bool is_stopped_by_policy(const struct state *state, const struct setting
 {
     if (state == NULL)
         return tags_get_for_vm(settings, vm, TAG_POWER_POLICY) != NULL;
-    return stopped_vm_get_policy(stopped_vms_find(state, vm->uuid)) != NULL;
+    const Skein__VmRecord *record = ha_vm(state_ha(state), vm->uuid);
+    if (record == NULL)
+        return false;
+    const Skein__DesiredState desired = state_get_desired(state, record);
+    return desired_get_policy(&desired) != NULL;
 }
 
 int stopped_vms_check_autostart(const struct state *state, const struct settings *settings,

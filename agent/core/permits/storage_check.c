@@ -19,9 +19,12 @@ int storage_check_settings_allow_migration(const struct step *s, const struct ad
 {
     if (move->type != PLAN_MIGRATE)
         return 0;
+    bool is_start_plan = work_kind_of(body) == WORK_START;
+    bool starts_vm = move->how.mode == MIGRATE_OFFLINE && (is_start_plan || body->vm_power);
     const struct storage_job job = {.class = body->class,
                                     .is_urgent = body->urgent,
-                                    .asks_to_copy = true,
+                                    .asks_to_copy = !is_start_plan,
+                                    .starts_vm = starts_vm,
                                     .saves_power = body->saves_power};
     enum storage_local rule = storage_get_local_disk_rule(s->conf->settings, vm);
     if (move->how.storage != MIGRATE_STORAGE_NONE && !is_requested(body, move) &&

@@ -302,7 +302,7 @@ static bool is_way_back(const struct plan_move *m)
         return m->definition == NULL && m->definition_digest == NULL;
     if (m->type != PLAN_MIGRATE)
         return m->type == PLAN_WAKE;
-    if (m->how.mode != MIGRATE_OFFLINE || m->how.storage != MIGRATE_STORAGE_NONE)
+    if (m->how.mode != MIGRATE_OFFLINE) /* the hosts apply storage.local to a copy of disks */
         return false;
     return m->how.accepted == 0 && !m->how.plain && !m->how.between_sites && m->map == NULL;
 }

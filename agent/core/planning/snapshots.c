@@ -8,6 +8,7 @@
 #include "agent/core/planning/departure.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/planning.h"
+#include "agent/core/planning/schedules.h"
 #include "agent/core/state/automation.h"
 #include "planner/core/model/model.h"
 #include "planner/core/plan_request.h"
@@ -108,6 +109,12 @@ struct fleet_model *planning_build_fleet(const struct planning *planning, const 
         return NULL;
     if (purpose->asked)
         planning_drop_back_off(fleet->terms);
+    else if (purpose->policy != NULL)
+        schedules_keep_vms(planning, s, purpose->policy, fleet);
+    /* The hosts and the voters of 0.7.0 refuse such a plan. */
+    if (state_cluster_version(state) < CLUSTER_VERSION_0_8)
+        json_object_set_new(json_object_get(fleet->terms, "decision_state"), "starts_copy_no_disks",
+                            json_true());
     if (purpose->policy != NULL)
         fleet_add_alerts(fleet, state, purpose->policy, &s->now);
     if (purpose->policy != NULL || purpose->drains)

@@ -4,8 +4,8 @@
 #include "agent/core/model/held_vms.h"
 #include "agent/core/needs/returns.h"
 #include "agent/core/progress/progress.h"
+#include "agent/core/state/desired.h"
 #include "agent/core/state/hosts.h"
-#include "agent/core/state/stopped_vms.h"
 #include "agent/core/state/timeline.h"
 #include "proto/json_read.h"
 
@@ -83,8 +83,9 @@ static const char *find_place(const struct progress_context *c, const char *uuid
 static bool is_missing(const struct progress_context *c, const char *uuid)
 {
     const Skein__VmRecord *record = ha_vm(state_ha(c->state), uuid);
-    return record != NULL && record->state == HA_RECORD(INTERRUPTED) &&
-           view_vm(c->view, uuid, NULL) == NULL;
+    if (record == NULL || view_vm(c->view, uuid, NULL) != NULL)
+        return false;
+    return record->missing || record->state == HA_RECORD(INTERRUPTED);
 }
 
 /* A user or a restart can bring a VM back without a plan that ends its departure. */
@@ -208,18 +209,19 @@ static void describe_returns(const struct progress_context *c, const char *host,
     ret->remedy = "fix the cause, or leave the VMs where they are: skein restore --no-return HOST";
 }
 
-static bool awaits_start(const struct progress_context *c, const Skein__StoppedVm *record,
+static bool awaits_start(const struct progress_context *c, const struct governed_cursor *at,
                          const char *host)
 {
-    if (!text_is(record->by, host) || stopped_vm_get_policy(record) != NULL ||
-        !stopped_vm_is_due(c->state, record))
+    const Skein__DesiredState *stop = &at->desired;
+    if (stop->source != DECIDED_BY(DRAIN) || !text_is(stop->by, host) ||
+        !state_stop_has_ended(c->state, stop))
         return false;
-    /* The record outlasts a start by a user or by autostart. An older list may still show the VM as
-     * it was before its shutdown. */
+    /* The host may not have reported the start to the inventory yet. An older list may still show
+     * the VM as it was before its shutdown. */
     const struct view_host *on = NULL;
-    const Skein__VmDetail *vm = view_vm(c->view, record->uuid, &on);
-    msec since = record->confirmed ? reports_since_wall(c->s, (msec)record->changed_ms) : 0;
-    return vm == NULL || reports_has_active_vm(on, c->s, record->uuid, since) != TRI_YES;
+    const Skein__VmDetail *vm = view_vm(c->view, at->vm->uuid, &on);
+    msec since = stop->confirmed ? reports_since_wall(c->s, (msec)stop->changed_ms) : 0;
+    return vm == NULL || reports_has_active_vm(on, c->s, at->vm->uuid, since) != TRI_YES;
 }
 
 /* Returns the open start plan, or NULL. The leader makes only one at a time. */
@@ -235,22 +237,21 @@ static const struct plan *find_start_plan(const struct state *state)
 static bool describe_starts(const struct progress_context *c, const char *host,
                             struct progress *ret)
 {
-    Skein__StoppedVm *const *records;
-    const Skein__StoppedVm *first = NULL, *failed = NULL;
+    const Skein__VmRecord *first = NULL;
+    struct governed_cursor failed = {0};
     const struct plan *p = find_start_plan(c->state);
     bool is_planned = false;
     struct progress_names vms = {0};
-    for (size_t i = 0, n = stopped_vms_list(c->state, &records); i < n; i++) {
-        if (!awaits_start(c, records[i], host))
+    for (struct governed_cursor at = {0}; state_next_governed_vm(c->state, &at);) {
+        if (!awaits_start(c, &at, host))
             continue;
-        progress_add_name(&vms, records[i]->vm);
+        progress_add_name(&vms, at.vm->name);
         if (p != NULL && !is_planned)
-            is_planned =
-                FIND_BY_TEXT(p->body->moves, p->body->n_moves, uuid, records[i]->uuid) != NULL;
+            is_planned = FIND_BY_TEXT(p->body->moves, p->body->n_moves, uuid, at.vm->uuid) != NULL;
         if (first == NULL)
-            first = records[i];
-        if (records[i]->failed_starts > 0)
-            failed = records[i];
+            first = at.vm;
+        if (at.desired.failed_starts > 0)
+            failed = at;
     }
     if (first == NULL)
         return false;
@@ -259,9 +260,9 @@ static bool describe_starts(const struct progress_context *c, const char *host,
         progress_of_plan(c, p, ret);
     else if (progress_check_host(c, first->host, ret))
         return true;
-    else if (failed != NULL)
-        progress_set(ret, PROGRESS_START_FAILED, host, "the start of %s has failed: %s", failed->vm,
-                     or_empty(failed->failure));
+    else if (failed.vm != NULL)
+        progress_set(ret, PROGRESS_START_FAILED, host, "the start of %s has failed: %s",
+                     failed.vm->name, or_empty(failed.desired.failure));
     else if (c->needs->start_obstacle != NULL)
         progress_set(ret, PROGRESS_START_FAILED, host, "%s cannot start: %s", vms.text,
                      c->needs->start_obstacle);

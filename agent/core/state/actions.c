@@ -4,7 +4,6 @@
 #include "agent/core/state/exclusion.h"
 #include "agent/core/state/hosts.h"
 #include "agent/core/state/state_priv.h"
-#include "agent/core/state/stopped_vms.h"
 
 /* ---- permits ---- */
 
@@ -90,7 +89,7 @@ int state_apply_permit(struct state *st, const Skein__Permit *t, struct err *err
         skein__action_report__free_unpacked(TAKE_PTR(i->report), NULL);
     skein__permit__free_unpacked(i->permit, NULL);
     i->permit = CODEC_COPY(t);
-    state_stopped_vms_permitted(st, p->body, i);
+    state_desired_permitted(st, p, i);
     st->last.kind = STATE_PERMIT;
     set_text(st->last.plan, sizeof st->last.plan, p->body->id);
     set_text(st->last.action, sizeof st->last.action, i->move->id);
@@ -240,6 +239,6 @@ int state_apply_report(struct state *st, const Skein__ActionReport *r, struct er
         admin_moved(st->admin, p, i->move);
     state_power_reported(st, p->body, i->move, r);
     state_record_power_result(st, i);
-    state_stopped_vms_reported(st, i, st->last.at);
+    state_desired_reported(st, i);
     return 0;
 }

@@ -1,5 +1,6 @@
 #include "agent/core/state/cluster.h"
 
+#include "agent/core/ha/records_0_7.h"
 #include "agent/core/ha/whole.h"
 #include "agent/core/orders/cluster_command.h"
 #include "agent/core/orders/freeze.h"
@@ -38,7 +39,7 @@ bool state_cluster_is_shut_down(const struct state *st)
 
 bool state_vm_starts_with_cluster(const struct state *st _unused_, const Skein__VmRecord *vm)
 {
-    return vm->parking != HA_PARKING(NONE);
+    return desired_get_turn(vm) != CLUSTER_TURN(NONE);
 }
 
 /* ---- signed commands ---- */
@@ -78,7 +79,7 @@ static int apply_power(struct state *st, const struct trust_command *t,
     set_power(st, &power);
     admin_set_cluster_shutdown_freeze(st->admin, starts ? NULL : &vote);
     if (!starts)
-        ha_mark_vms_for_cluster_shutdown(st->ha, state_ha_time(st));
+        ha_stop_vms_with_cluster(st->ha, t->person, state_ha_time(st));
     return 0;
 }
 
@@ -137,12 +138,14 @@ int state_apply_shutdown_or_start_progress(struct state *st, const Skein__Cluste
         ha_force_host_resync(st->ha, now);
     }
     for (size_t i = 0; i < step->n_due; i++)
-        ha_set_vm_cluster_shutdown_state(st->ha, step->due[i],
-                                         starts ? HA_PARKING(START) : HA_PARKING(STOP), now);
+        ha_give_cluster_turn(st->ha, step->due[i],
+                             starts ? CLUSTER_TURN(START) : CLUSTER_TURN(STOP), power->vote->person,
+                             now);
     for (size_t i = 0; i < step->n_done; i++) {
-        if (st->last.with_claims) /* the voters of 0.5.0 only clear the mark */
-            ha_record_failed_cluster_start(st->ha, step->done[i], now);
-        ha_set_vm_cluster_shutdown_state(st->ha, step->done[i], HA_PARKING(NONE), now);
+        if (!now.keeps_desired &&
+            st->last.with_claims) /* the voters of 0.5.0 only clear the mark */
+            records_0_7_note_failed_start(st->ha, step->done[i], now);
+        ha_end_cluster_stop(st->ha, step->done[i], now);
     }
     st->last.kind = STATE_CLUSTER;
     if (!step->ends)

@@ -1,9 +1,9 @@
 /* cluster.h - the part of the replicated state that concerns the cluster as a whole: the loss of an
  * earlier state, its restore from a backup, and a planned shutdown and start.
  *
- * A shutdown freezes the cluster and marks the running VMs (ha/whole.h). The leader then commits
- * steps that list the next VMs (leader/cluster_power.c), and each host stops or starts its own VMs
- * (execution/parking.c). */
+ * A shutdown freezes the cluster and stops the running VMs until the start (ha/whole.h). The leader
+ * then commits steps that list the next VMs (leader/cluster_power.c), and each host stops or starts
+ * its own VMs (execution/parking.c). */
 #ifndef SKEIN_AGENT_CORE_STATE_CLUSTER_H
 #define SKEIN_AGENT_CORE_STATE_CLUSTER_H
 

@@ -1,4 +1,5 @@
 /* state/image.c - the whole state as a message, and back. */
+#include "agent/core/state/records_0_7.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/fence.pb-c.h"
 
@@ -162,6 +163,19 @@ static int restore_rest(struct state *st, const Skein__StateImage *m, struct err
     return state_power_restore(st, m, err);
 }
 
+static int check_desired_states(const struct state *st, struct err *err)
+{
+    Skein__VmRecord *const *vms;
+    if (st->version < CLUSTER_VERSION_0_8)
+        return 0;
+    for (size_t i = 0, n = ha_vms(st->ha, &vms); i < n; i++) {
+        const Skein__DesiredState *desired = vms[i]->desired;
+        if (desired == NULL || (desired_is_stopped_by_skein(desired) && desired->by == NULL))
+            return err_set(err, ERR_INVALID, "VM %s has no valid desired state", vms[i]->uuid);
+    }
+    return 0;
+}
+
 int state_restore(struct state *st, const Skein__StateImage *image, struct err *err)
 {
     _cleanup_(state_freep) struct state *fresh = state_new(st->conf);
@@ -179,10 +193,10 @@ int state_restore(struct state *st, const Skein__StateImage *image, struct err *
         rulebook_restore(fresh->rulebook, image, err) < 0 ||
         settings_restore(fresh->settings, image->settings, err) < 0 ||
         tokens_restore(fresh->tokens, image, err) < 0 ||
-        ha_restore(fresh->ha, image->inventory, err) < 0 ||
+        ha_restore(fresh->ha, image->inventory, err) < 0 || check_desired_states(fresh, err) < 0 ||
         state_fence_restore(fresh, image, err) < 0 ||
         state_load_cluster_record(fresh, image->cluster, err) < 0 ||
-        state_stopped_vms_restore(fresh, image->stopped_vms, err) < 0 ||
+        state_0_7_restore_stopped_vms(fresh, image->stopped_vms, err) < 0 ||
         state_roll_restore(fresh, image->roll, err) < 0)
         return err_wrap(err, "state image");
     timeline_restore(fresh->timeline, image);

@@ -1,8 +1,8 @@
 /* state/inventory.c - the log entries of the VM inventory and of high availability. */
 #include "agent/core/ha/failures.h"
 #include "agent/core/state/cluster.h"
+#include "agent/core/state/records_0_7.h"
 #include "agent/core/state/state_priv.h"
-#include "agent/core/state/stopped_vms.h"
 #include "agent/core/state/timeline.h"
 
 const struct ha *state_ha(const struct state *st)
@@ -20,7 +20,10 @@ struct ha_time state_ha_time(const struct state *st)
     return (struct ha_time){.index = st->index,
                             .at = st->last.at,
                             .has_large_tables = st->has_large_tables,
-                            .records_lost_protection = state_follows_0_7_rules(st)};
+                            .records_lost_protection = state_follows_0_7_rules(st),
+                            .keeps_desired = st->version >= CLUSTER_VERSION_0_8,
+                            .awaits_cluster_start = state_get_cluster_shutdown_or_start(st) != NULL,
+                            .library = st->library};
 }
 
 /* Returns the entry's time and HA rules. The result points to *rules, which must outlive it. */
@@ -65,75 +68,6 @@ static void note_vm_failure(struct state *st, const char *host, uint64_t boot,
         timeline_add_event(st->timeline, &e, st->last.at);
 }
 
-/* A start can get its permit before the source of the preceding migration has reported. */
-static bool is_unfinished_start(const struct plan_item *i)
-{
-    return i->move->type == PLAN_START &&
-           plan_item_state(i) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
-}
-
-/* A VM that has stopped with the cluster is recorded as down only once its last holder has
- * reported, which can be long after an offline migration. */
-static uint64_t get_earliest_departure(const struct state *st, const Skein__VmRecord *vm,
-                                       const struct plan_move *m)
-{
-    const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(st);
-    if (m->how.mode != MIGRATE_OFFLINE || power == NULL || !state_vm_starts_with_cluster(st, vm))
-        return vm->down_since_ms;
-    return MIN(vm->down_since_ms, power->vote->at_ms);
-}
-
-/* Returns the VM's latest action if it is a migration from its recorded host that has not failed.
- * If the VM is down, the migration must have begun afterwards. Returns NULL otherwise. */
-static const struct plan_move *find_migration(const struct state *st, const Skein__VmRecord *vm)
-{
-    const struct plan_item *latest = NULL;
-    FOR_EACH_PLAN (p, st)
-        for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++) {
-            if (i->permit == NULL || !text_is(i->move->uuid, vm->uuid) || is_unfinished_start(i))
-                continue;
-            if (latest == NULL || i->permit->issued_at_ms >= latest->permit->issued_at_ms)
-                latest = i;
-        }
-    if (latest == NULL)
-        return NULL;
-    const struct plan_move *m = latest->move;
-    if (latest->permit->issued_at_ms < get_earliest_departure(st, vm, m))
-        return NULL;
-    if (m->type != PLAN_MIGRATE || !text_is(m->from, vm->host))
-        return NULL;
-    bool has_succeeded = plan_item_state(latest) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
-    return has_succeeded || plan_item_live(latest) ? m : NULL;
-}
-
-/* The source of a migration reports that the VM is gone. Unless the destination is a holder, that
- * would end the record, and with it any finding that the VM is down, or its place in a cluster
- * start. Call this before the report is applied. */
-static void follow_migration(struct state *st, const char *host, const Skein__VmReport *r)
-{
-    if (r->presence != HA_PRESENCE(REMOVED) && r->presence != HA_PRESENCE(ABSENT))
-        return;
-    const Skein__VmRecord *vm = ha_vm(st->ha, r->uuid);
-    if (vm == NULL || vm->n_holders > 1 || !text_is(vm->host, host))
-        return;
-    const struct plan_move *m = find_migration(st, vm);
-    if (m == NULL)
-        return;
-
-    if (m->how.mode == MIGRATE_OFFLINE) {
-        bool is_down = vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(CRASHED);
-        if (vm->n_holders == 0 && (is_down || state_vm_starts_with_cluster(st, vm)))
-            ha_relocate_down_vm(st->ha, r->uuid, m->to, state_ha_time(st));
-        return;
-    }
-    /* The start gate records the destination of a protected VM in advance. A VM that is reported
-     * as removed was shut off, so it has not left by a live migration. */
-    if (vm->protect || vm->state != HA_RECORD(RUNNING) || r->presence == HA_PRESENCE(REMOVED))
-        return;
-    if (ha_holder(vm, host) != NULL)
-        ha_presume_arrival(st->ha, r->uuid, m->to, state_ha_time(st));
-}
-
 int state_apply_statement(struct state *st, const Skein__Entry *entry, struct err *err)
 {
     const Skein__HostSigned *m = entry->statement;
@@ -151,9 +85,8 @@ int state_apply_statement(struct state *st, const Skein__Entry *entry, struct er
         return -(int)err->code;
     for (size_t i = 0; st->last.with_ha_rules && i < said->n_vms; i++)
         note_vm_failure(st, m->host, said->boot, said->vms[i]);
-    /* Older voters forget that the VM is down. */
-    for (size_t i = 0; state_follows_0_7_rules(st) && i < said->n_vms; i++)
-        follow_migration(st, m->host, said->vms[i]);
+    for (size_t i = 0; st->version < CLUSTER_VERSION_0_8 && i < said->n_vms; i++)
+        state_0_7_follow_migration(st, m->host, said->vms[i]);
     if (ha_apply_statement(st->ha, m->host, said, time_with_rules(st, entry, &rules), err) < 0)
         return -(int)err->code;
     if (!st->last.repeated)

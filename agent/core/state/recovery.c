@@ -3,7 +3,6 @@
 #include "agent/core/ha/whole.h"
 #include "agent/core/state/hosts.h"
 #include "agent/core/state/state_priv.h"
-#include "agent/core/state/stopped_vms.h"
 #include "proto/canon.h"
 
 #define REASON "recovered"

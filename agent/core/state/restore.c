@@ -8,6 +8,7 @@
 #include "agent/core/state/backup.h"
 #include "agent/core/state/fence.h"
 #include "agent/core/state/hosts.h"
+#include "agent/core/state/records_0_7.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
@@ -201,8 +202,9 @@ static void keep_current_records(const struct state *st, Skein__StateImage *m,
     merge_history(st, m, now);
 }
 
-/* Moves the parts of the current state that a restore must keep into the backup's image m. */
-static void keep_current(const struct state *st, Skein__StateImage *m)
+/* Moves the parts of the current state that a restore must keep into the backup's image m.
+ * Returns true if the current state continues that of the backup. */
+static bool keep_current(const struct state *st, Skein__StateImage *m)
 {
     _cleanup_(image_freep) Skein__StateImage *now = state_image(st);
     bool continues = continues_backup(m, now);
@@ -231,8 +233,9 @@ static void keep_current(const struct state *st, Skein__StateImage *m)
     EXCHANGE_LIST(m, now, alerts);
     keep_current_records(st, m, now, continues);
     /* A voter that does not support the records must not differ from the others. */
-    if (continues || now->stopped_vms == NULL || now->stopped_vms->n_vms > 0 ||
-        m->stopped_vms == NULL)
+    bool takes_table = now->stopped_vms != NULL && now->stopped_vms->n_vms == 0 &&
+                       m->stopped_vms != NULL && st->version < CLUSTER_VERSION_0_8;
+    if (continues || !takes_table)
         EXCHANGE(m, now, stopped_vms);
     if (continues || now->n_orders > 0)
         EXCHANGE_LIST(m, now, orders);
@@ -244,6 +247,7 @@ static void keep_current(const struct state *st, Skein__StateImage *m)
         EXCHANGE(m, now, has_fence);
         EXCHANGE(m, now, fence);
     }
+    return continues;
 }
 
 /* Gives the restored settings a new timestamp, because hosts accept only newer settings. Also keeps
@@ -311,7 +315,7 @@ static int restore_file(struct state *st, const json_t *file, const struct clust
     turn_drains_into_cordons(image);
     drop_ended_orders(st, image);
     renew_settings(st, image);
-    keep_current(st, image);
+    bool continues = keep_current(st, image);
     struct state_change last = st->last;
     /* Voters before 0.6.0 restart the hourly limit, and so does a cluster without its state. */
     Skein__FenceChange *const *devices;
@@ -321,7 +325,12 @@ static int restore_file(struct state *st, const json_t *file, const struct clust
         return -(int)err->code;
     st->last = last;
     state_clear_fence_operations(st, keeps_fence_limit);
+    bool keeps_desired = st->version >= CLUSTER_VERSION_0_8;
+    if (keeps_desired && backup->version < CLUSTER_VERSION_0_8)
+        state_0_7_convert(backup);
     ha_import_backup(st->ha, backup->ha, hosts, state_ha_time(st));
+    if (keeps_desired && !continues)
+        ha_import_stops(st->ha, backup->ha, state_ha_time(st));
     set_text(st->last.about, sizeof st->last.about, text_of(file, "backup.taken_at"));
     return 0;
 }

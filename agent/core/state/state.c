@@ -1,3 +1,4 @@
+#include "agent/core/state/records_0_7.h"
 #include "agent/core/state/state_priv.h"
 
 #include "proto/fence.pb-c.h"
@@ -302,10 +303,11 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
     case SKEIN__ENTRY__KIND_CLUSTER_STEP:
         return state_apply_shutdown_or_start_progress(st, entry->cluster_step, err);
     case SKEIN__ENTRY__KIND_FORGET_STOPPED_VMS:
-        return state_apply_forget_stopped_vms(st, entry->forget_stopped_vms, err);
+        return state_0_7_forget_stopped_vms(st, entry->forget_stopped_vms, err);
     case SKEIN__ENTRY__KIND_CLUSTER_VERSION:
         return state_apply_cluster_version(st, entry->cluster_version, err);
     case SKEIN__ENTRY__KIND_RELEASES:
+        return state_apply_releases(st, entry->releases, err);
     case SKEIN__ENTRY__KIND__NOT_SET:
     case _SKEIN__ENTRY__KIND__CASE_IS_INT_SIZE:
         break;
@@ -350,7 +352,7 @@ int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uin
     if (entry->has_speed_milli)
         st->speed_milli = entry->speed_milli;
     if (entry->with_stopped_vms && !st->records_stopped_vms) {
-        state_stopped_vms_inherit(st); /* from here on, all voters have the same records */
+        state_0_7_inherit_stopped_vms(st); /* from here on, all voters have the same records */
         st->records_stopped_vms = true;
     }
     state_note_change(st);

@@ -50,7 +50,7 @@ struct state {
     size_t n_reservations, cap_reservations;
     Skein__StoppedVm **stopped_vms; /* sorted by UUID */
     size_t n_stopped_vms, cap_stopped_vms;
-    bool records_stopped_vms; /* all voters do; see stopped_vms.h */
+    bool records_stopped_vms; /* all voters do; see records_0_7.h */
     Skein__Roll *roll;        /* owned; NULL: there never was one */
     struct roll_terms roll_terms;
     struct Skein__FenceState *fence; /* owned; NULL: empty */
@@ -180,19 +180,21 @@ int state_restore_cluster_version(struct state *st, const Skein__StateImage *ima
                                   struct err *err);
 void state_learn_cluster_version(struct state *st, uint32_t version);
 
-/* ---- state/stopped_vms.c ---- */
+/* ---- state/desired.c ---- */
 
-/* Update the records after a new permit, and after a new report, of any action. */
-void state_stopped_vms_permitted(struct state *st, const struct plan_body *body,
-                                 const struct plan_item *item);
-void state_stopped_vms_reported(struct state *st, const struct plan_item *item, msec at);
-/* Replaces the records by those that follow from the stored plans. */
-void state_stopped_vms_inherit(struct state *st);
-int state_apply_forget_stopped_vms(struct state *st, const Skein__StoppedVms *m, struct err *err);
-/* Checks that a plan of the class "start" concerns only VMs that are due. */
+/* Returns the desired state that the permit of this shutdown or suspension sets. */
+Skein__DesiredState state_describe_stop(const struct state *st, const struct plan_body *body,
+                                        const struct plan_move *move);
+void state_desired_permitted(struct state *st, const struct plan *p, const struct plan_item *item);
+void state_desired_reported(struct state *st, const struct plan_item *item);
+int state_apply_releases(struct state *st, const Skein__VmReleases *m, struct err *err);
+/* A plan of the class "start" may concern only VMs whose stop has ended. */
 int state_check_start_plan(const struct state *st, const struct plan_body *body, struct err *err);
-/* Call this after the plans have been restored. m may be NULL. */
-int state_stopped_vms_restore(struct state *st, const Skein__StoppedVms *m, struct err *err);
+
+/* ---- state/records_0_7.c ---- */
+
+/* Returns true once all voters have had version 0.7.0. */
+bool state_follows_0_7_rules(const struct state *st);
 
 /* ---- state/told.c ---- */
 

@@ -1,5 +1,6 @@
 #include "agent/core/state/version.h"
 
+#include "agent/core/state/records_0_7.h"
 #include "agent/core/state/state_priv.h"
 
 enum cluster_version state_cluster_version(const struct state *st)
@@ -34,8 +35,11 @@ int state_apply_cluster_version(struct state *st, uint32_t version, struct err *
         return -(int)err->code;
     /* Two leaders in a row may have proposed the same version. */
     st->last.repeated = version <= st->version;
+    bool leaves_0_7 = !st->last.repeated && st->version == CLUSTER_VERSION_0_7;
     if (!st->last.repeated)
         st->version = (enum cluster_version)version;
+    if (leaves_0_7)
+        state_0_7_convert(st);
     note_applied(st, STATE_VERSION, cluster_version_name(st->version), NULL);
     return 0;
 }

@@ -261,6 +261,8 @@ static int apply_request(struct state *st, const struct gate_vote *v, const json
     r.vote = state_vote_record(v, envelope, st->last.at);
     if (v->verb == GATE_SPREAD)
         keep_command(r.vote, command);
+    if (v->run_for > 0 && st->version >= CLUSTER_VERSION_0_8)
+        CODEC_SET(r.vote, run_for_ms, (uint64_t)v->run_for);
     r.vm = (char *)v->vm;
     r.uuid = (char *)v->uuid;
     r.to = (char *)v->to;

@@ -1,6 +1,7 @@
 /* why_vm.c - explains why a VM moved, and why it does not move now. */
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/inspect/why.h"
+#include "agent/ctl/inspect/why_desired.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "planner/core/model/storage_rule.h"
 #include "planner/core/plan/decision.h"
@@ -314,11 +315,11 @@ int why_explain_vm(struct why *w, const char *uuid, const char *destination, str
     }
     if (strcmp(text_of(vm, "state"), "stopped") == 0) {
         say_shutdown(w, &s);
+        why_add_desired_state(w, vm);
         why_add_line(w, "Policies do not move a VM that is shut off.");
         if (number_at(vm, "local_disk_mib") > 0)
-            why_add_line(w,
-                         "Its local disk is copied only while it is active. Start it, then run: %s",
-                         SHELL("skein migrate --copy-storage %s", s.argument));
+            why_add_line(w, "To move it with its local disk, run: %s",
+                         SHELL("skein migrate --mode offline --copy-storage %s", s.argument));
         else
             why_add_line(w, "To move its definition, run: %s",
                          SHELL("skein migrate --mode offline %s", s.argument));
@@ -326,6 +327,7 @@ int why_explain_vm(struct why *w, const char *uuid, const char *destination, str
         return 0;
     }
 
+    why_add_desired_state(w, vm);
     _cleanup_json_ json_t *home = find_home(w, uuid);
     const char *home_name = text_at(home, "host");
     bool is_away = home != NULL && !json_path_equals(vm, "host", home_name) &&

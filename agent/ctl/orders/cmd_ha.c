@@ -243,7 +243,7 @@ static void warn_of_abandoned_vms(const json_t *ha)
         fprintf(stderr,
                 "warning: disabling high availability gives up the restart of the VMs that are "
                 "down or unreachable, even if you enable it again: %s\n"
-                "These VMs stay down, even if skein cluster start is starting them. List them "
+                "These VMs stay down, unless skein cluster start is still starting them. List them "
                 "with skein ha status, and once their host is up, run: skein vm start VM\n",
                 names.data);
 }
@@ -264,8 +264,8 @@ static CLI_COMMAND(
     "usage: skein ha disable\n\n"
     "Stop restarting VMs, and remove the start gate from all hosts. Running VMs are not affected,\n"
     "and the cluster keeps its inventory of VMs. Requires the admin role.\n\n"
-    "Protected VMs that are down stay down, including those that skein cluster start is still\n"
-    "starting. The command names these VMs first. Start each of them with skein vm start.\n\n",
+    "Protected VMs that are down stay down, unless skein cluster start is still starting\n"
+    "them. The command names these VMs first. Start each of them with skein vm start.\n\n",
     SIGNED_BY(sign), EXAMPLES("  skein ha disable --reason \"moving to another data centre\"\n"))
 {
     if (ha_warn_before_disabling(cli, err) < 0)

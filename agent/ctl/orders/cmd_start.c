@@ -2,6 +2,7 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/duration.h"
 #include "agent/ctl/plan/placement.h"
 #include "agent/ctl/plan/reservations.h"
 #include "agent/ctl/plan/self_approval.h"
@@ -10,6 +11,7 @@
 
 /* The XML travels in a signed command, which is encoded and limited to 192 KiB. */
 #define DEFINITION_MAX (96u << 10)
+#define RUN_FOR_MAX_S ((int64_t)365 * 86400)
 
 static int check_kind(const json_t *answer, struct err *err)
 {
@@ -116,19 +118,21 @@ struct start_args {
     bool privileged;
     struct sign_args sign;
     struct wait_args wait;
-    const char *file, *host;
+    const char *file, *host, *time;
     const char *tags[CLI_MANY_MAX + 1];
 };
 
 CLI_COMMAND(
     cmd_start, struct start_args, a, (.name = "vm start", .formats = CLI_JSON, .max = 1),
-    "usage: skein vm start [--host HOST] [--reason TEXT] [--wait[=SECONDS]] VM\n"
+    "usage: skein vm start [--host HOST] [--for TIME] [--reason TEXT] [--wait[=SECONDS]] VM\n"
     "       skein vm start [--host HOST] [--reason TEXT] [--tag KEY=VALUE]... --xml FILE\n\n"
     "Start a shut-off VM on the host that skein vm place chooses. If that is not the VM's current\n"
     "host, the plan first migrates the VM's definition. With --xml, define and start a new VM;\n"
     "the VM's disks must already exist. Requires the operator or admin role, and with --xml the\n"
-    "admin role. The plan first wakes the hosts in standby that the start "
-    "needs.\n\n" SELF_APPROVAL_HELP,
+    "admin role. The plan first wakes the hosts in standby that the start needs.\n\n"
+    "If a policy such as office_hours would stop the VM now, your start wins, and the VM runs "
+    "until\n"
+    "its next closing time.\n\n" SELF_APPROVAL_HELP,
     OPTION("--xml FILE", a.file, "the libvirt domain XML of a new VM (-: standard input)"),
     OPTION("--tag KEY=VALUE", a.tags,
            "give the new VM this tag, which counts for the choice of its\n"
@@ -138,14 +142,19 @@ CLI_COMMAND(
            "files outside the storage pools; the plan then waits for as many\n"
            "admins as the roster threshold, and a threshold of 1 needs no option"),
     OPTION("--host HOST", a.host, "start the VM on this host, if the host can take it"),
+    OPTION("--for TIME", a.time,
+           "let policies stop the VM only after this time, such as 90m or 2h;\n"
+           "a safety policy can still stop it"),
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein vm start db2\n"
+             "  skein vm start --for 2h dev1\n"
              "  skein vm start --xml web9.xml --tag role=web --yes --wait\n"))
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
     _cleanup_json_ json_t *xml = NULL, *placed = NULL, *answer = NULL;
     json_t *command = NULL;
+    int64_t seconds = 0;
     int rc;
     if ((a.file != NULL) == (cli->n_operands == 1))
         return cli_usage(cli, "specify either a VM or --xml FILE");
@@ -153,6 +162,11 @@ CLI_COMMAND(
         return cli_usage(cli, "--tag is for a new VM; tag a defined VM with skein vm tag");
     _cleanup_json_ json_t *given = json_object();
     if (placement_add_tags_to_request(given, a.tags, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
+    if (a.time != NULL && a.file != NULL)
+        return cli_usage(cli,
+                         "--for is for a defined VM; to keep a new VM running, run: skein vm hold");
+    if (a.time != NULL && duration_parse("--for", a.time, RUN_FOR_MAX_S, &seconds, err) < 0)
         return cli_usage(cli, "%s", err->msg);
     if (a.privileged && a.file == NULL)
         return cli_usage(cli, "--privileged requires --xml");
@@ -163,6 +177,8 @@ CLI_COMMAND(
         sign_open(cli, &a.sign, &signer, err) < 0 ||
         make_command(cli, xml, a.host, &command, &placed, err) < 0 ||
         (a.privileged && json_object_set_new(command, "privileged", json_true()) < 0) ||
+        (seconds > 0 &&
+         json_object_set_new(command, "run_for_seconds", json_integer(seconds)) < 0) ||
         request_start(cli, signer, command, json_at(given, "tags"), &answer, err) < 0) {
         release_capacity(cli, placed);
         return cli_failed(err);

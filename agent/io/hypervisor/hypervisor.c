@@ -327,7 +327,7 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
     case HV_TAKE_PROOF:
         return ops->take_proof != NULL ? ops->take_proof(hv, move, job->proof, err) : 0;
     case HV_SHUTDOWN:
-        return ops->shutdown(hv, move->uuid, err);
+        return ops->shutdown(hv, move, err);
     case HV_SUSPEND:
         return ops->suspend(hv, move->uuid, err);
     case HV_DESCRIBE:

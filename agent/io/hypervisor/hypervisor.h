@@ -92,7 +92,7 @@ struct hypervisor_ops {
     int (*abort)(struct hypervisor *hv, const char *uuid, struct err *err);
     int (*tidy)(struct hypervisor *hv, const char *uuid, struct err *err);
     int (*resume)(struct hypervisor *hv, const char *uuid, struct err *err);
-    int (*shutdown)(struct hypervisor *hv, const char *uuid, struct err *err);
+    int (*shutdown)(struct hypervisor *hv, const struct hv_move *move, struct err *err);
     int (*suspend)(struct hypervisor *hv, const char *uuid, struct err *err);
     /* HV_DESCRIBE, HV_START or HV_FORGET; fills ret->vm, ret->seen and ret->err. */
     int (*start)(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret);

@@ -296,9 +296,12 @@ static int sim_tidy(struct hypervisor *hv, const char *uuid, struct err *err)
     return command(hv, REQUEST(TIDY, .tidy = (char *)(uintptr_t)uuid), err);
 }
 
-static int sim_shutdown(struct hypervisor *hv, const char *uuid, struct err *err)
+static int sim_shutdown(struct hypervisor *hv, const struct hv_move *move, struct err *err)
 {
-    return command(hv, REQUEST(SHUTDOWN, .shutdown = (char *)(uintptr_t)uuid), err);
+    char *uuid = (char *)(uintptr_t)move->uuid;
+    if (move->autostart)
+        return command(hv, REQUEST(SHUTDOWN_FOR_POLICY, .shutdown_for_policy = uuid), err);
+    return command(hv, REQUEST(SHUTDOWN, .shutdown = uuid), err);
 }
 
 static int sim_suspend(struct hypervisor *hv, const char *uuid, struct err *err)

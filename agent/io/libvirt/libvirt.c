@@ -198,6 +198,11 @@ static enum libvirt_event classify_lifecycle(int event, int detail)
 {
     switch (event) {
     case VIR_DOMAIN_EVENT_STARTED:
+        return LIBVIRT_EVENT_STARTED;
+    case VIR_DOMAIN_EVENT_SHUTDOWN:
+        if (detail == VIR_DOMAIN_EVENT_SHUTDOWN_HOST)
+            return LIBVIRT_EVENT_TERMINATED;
+        return LIBVIRT_EVENT_CHANGED;
     case VIR_DOMAIN_EVENT_RESUMED:
     case VIR_DOMAIN_EVENT_STOPPED:
     case VIR_DOMAIN_EVENT_UNDEFINED:

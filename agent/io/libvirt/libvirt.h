@@ -177,8 +177,12 @@ enum libvirt_event {
     LIBVIRT_EVENT_CHANGED,
     LIBVIRT_EVENT_SETTLED, /* a start or a stop has ended, so libvirt has released the domain's lock
                             */
-    LIBVIRT_EVENT_LEAVES,  /* a migration to another host has begun */
-    LIBVIRT_EVENT_SWITCHES_OVER, /* that migration has paused the domain */
+    LIBVIRT_EVENT_TERMINATED, /* QEMU is exiting because of a signal, and not because of its guest
+                               */
+    LIBVIRT_EVENT_STARTED,    /* like SETTLED, for a new run */
+    LIBVIRT_EVENT_STOPS_FOR_POLICY, /* see vm/autostart.h */
+    LIBVIRT_EVENT_LEAVES,           /* a migration to another host has begun */
+    LIBVIRT_EVENT_SWITCHES_OVER,    /* that migration has paused the domain */
 };
 
 /* Records an event for the next observation, from any thread. uuid NULL: events may have been lost.
@@ -219,7 +223,7 @@ bool libvirt_is_cancelled(struct libvirt *lv, const char *uuid);
 int libvirt_transfer(struct hypervisor *hv, const struct hv_move *move, struct err *err);
 int libvirt_tidy(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_resume(struct hypervisor *hv, const char *uuid, struct err *err);
-int libvirt_shutdown(struct hypervisor *hv, const char *uuid, struct err *err);
+int libvirt_shutdown(struct hypervisor *hv, const struct hv_move *move, struct err *err);
 int libvirt_suspend(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_start(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret);
 /* Returns ERR_DENIED if the definition gives access to the host (definition/xml_privileges.h). */

@@ -94,6 +94,21 @@ bool copy_rule_allows_copy_to_save_power(const struct model *m, int v)
            storage_local_allows_copy(find_rule(m, &m->vms[v]), &job);
 }
 
+bool copy_rule_allows_copy_to_start(const struct model *m, int v, bool asks_to_copy)
+{
+    const struct model_vm *vm = &m->vms[v];
+    const struct storage_job job = {
+        .class = "start", .asks_to_copy = asks_to_copy, .starts_vm = true};
+    if (!has_local_files(m, vm))
+        return false;
+    /* That value is for hosts that VMs have to leave, and not for those that are merely full. */
+    const struct model_host *host = &m->hosts[vm->host];
+    bool is_fit = host->state == HOST_UP && host->thermal.state < THERMAL_OVERHEATING;
+    if (find_rule(m, vm) == STORAGE_LOCAL_DRAIN && is_fit)
+        return false;
+    return storage_local_allows_copy(find_rule(m, vm), &job);
+}
+
 static void recommend(const struct planner_problem *p, const struct model_vm *vm,
                       struct fit_refusal *ret)
 {

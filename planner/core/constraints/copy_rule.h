@@ -11,6 +11,9 @@ bool copy_rule_allows_disk_copy(const struct planner_problem *p, int vm);
  */
 bool copy_rule_allows_copy_to_save_power(const struct model *m, int vm);
 
+/* The same for a shut-off VM that cannot start on its own host. */
+bool copy_rule_allows_copy_to_start(const struct model *m, int vm, bool asks_to_copy);
+
 /* Like fit_compatible(), with storage.local applied. A refusal suggests how to allow the copy. */
 enum fit_code copy_rule_check_host_compatibility(const struct planner_problem *p, int vm, int host,
                                                  struct fit_refusal *ret);

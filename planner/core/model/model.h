@@ -293,6 +293,8 @@ struct model_vm {
     msec last_move, hold_until; /* wall clock */
     enum tri hold_after_move;   /* TRI_YES: only a manual migration causes the hold */
     const char *stopped_by;     /* the policy that shut it down, or NULL */
+    const char *runs_despite;   /* the policies against which a user has started it, or NULL */
+    msec runs_until;            /* wall clock; from skein vm start --for */
     const char *previous_host;  /* the name of the host that it left at last_move, or NULL */
     const char *drain_fallback; /* its host's drain says that of it alone; or NULL */
     int64_t moves_24h;

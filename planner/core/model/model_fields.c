@@ -517,6 +517,8 @@ static const struct field vm_fields[] = {
     {"hold_until", FIELD_TIME, VM(hold_until), NULL},
     {"hold_after_move", FIELD_BOOL, VM(hold_after_move), NULL},
     {"stopped_by", FIELD_STRING, VM(stopped_by), NULL},
+    {"runs_despite", FIELD_STRING, VM(runs_despite), NULL},
+    {"runs_until", FIELD_TIME, VM(runs_until), NULL},
     {"drain_fallback", FIELD_STRING, VM(drain_fallback), NULL},
     VM_METRICS(VM_TOP){0},
 };

@@ -52,9 +52,12 @@ int storage_validate_setting_value(const char *key, const char *text, struct err
     return 0;
 }
 
-/* Returns true for a drain (also in a rolling update), a restore or urgent thermal relief. */
+/* Returns true for a drain (also in a rolling update), a restore, urgent thermal relief, or
+ * the move of a VM that would otherwise stay off. */
 static bool empties_or_refills_host(const struct storage_job *job)
 {
+    if (job->starts_vm)
+        return true;
     return strcmp(job->class, "drain") == 0 || strcmp(job->class, "restore") == 0 ||
            (strcmp(job->class, "thermal") == 0 && job->is_urgent);
 }

@@ -42,6 +42,7 @@ struct storage_job {
     const char *class; /* of the plan */
     bool is_urgent;    /* the policy regards the VM's host as critical */
     bool asks_to_copy;
+    bool starts_vm;   /* Skein has stopped the VM, which cannot start again on its own host */
     bool saves_power; /* it empties a host for standby, or relieves a host after a wake-up */
 };
 

@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 
+#include "planner/core/model/power_policies.h"
 #include "planner/core/model/storage_rule.h"
 #include "planner/core/model/thermal_assess.h"
 #include "planner/core/model/way.h"
@@ -61,10 +62,17 @@ static int check_timeout(const char *key, const char *value, struct err *err)
 
 static int check_policy(const char *key, const char *value, struct err *err)
 {
-    if (consists_of(value, LETTERS DIGITS "_-", TAG_VALUE_MAX))
+    struct power_policies policies;
+    bool is_valid = power_policies_parse(value, &policies);
+    for (size_t i = 0; i < policies.n; i++)
+        if (!consists_of(policies.names[i], LETTERS DIGITS "_-", TAG_VALUE_MAX))
+            is_valid = false;
+    if (is_valid)
         return 0;
     return err_set(err, ERR_INVALID,
-                   "the tag %s must be the name of one policy; try: skein policy list", key);
+                   "the tag %s must name 1 to %d policies, separated by commas; try: skein policy "
+                   "list",
+                   key, POWER_POLICIES_MAX);
 }
 
 static int check_migration(const char *key _unused_, const char *value, struct err *err)

@@ -83,6 +83,7 @@ struct api_mover {
     int (*move)(void *ctx, const struct api_move *move);       /* returns a host, or MODEL_NONE */
     bool (*power)(void *ctx, const struct api_power *request); /* true if any host qualifies */
     bool (*vm_power)(void *ctx, const struct api_vm_power *request); /* likewise for VMs */
+    void (*announce)(void *ctx, int vm, msec at);
     void *ctx;
 };
 

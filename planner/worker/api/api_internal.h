@@ -191,6 +191,7 @@ int l_request_standby(lua_State *L);
 int l_request_wake(lua_State *L);
 int l_request_stop(lua_State *L);
 int l_request_start(lua_State *L);
+int l_announce(lua_State *L);
 void l_push_memory(struct api *a);
 void api_note_read(struct api *a, enum kind kind, const char *field);
 void l_push_tags(struct api *a, struct object o); /* the table is not frozen yet */

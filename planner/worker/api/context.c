@@ -210,6 +210,9 @@ static void l_push_date(lua_State *L, msec utc, int64_t offset_s)
 
 /* c:date(zone, time): as c.utc, in that zone; of now, or of that time. */
 #define WINDOWS_TEXT_MAX 1024
+#define WINDOWS_MAX 256 /* as many as fit into that text */
+#define MINUTE_MS ((msec)60000)
+#define SEARCHED_MINUTES (8 * 24 * 60) /* windows repeat every week */
 
 struct local_time {
     msec at;
@@ -231,38 +234,88 @@ static struct local_time l_take_local_time(lua_State *L, int idx, const char *me
     return t;
 }
 
-static int is_any_window_open(const char *list, struct local_time t, bool *ret, struct err *err)
+struct windows {
+    struct window items[WINDOWS_MAX];
+    size_t n;
+};
+
+static int parse_windows(const char *list, struct windows *ret, struct err *err)
 {
+    ret->n = 0;
     do {
         size_t len = window_list_first_entry_length(list);
         _cleanup_(freep) char *entry = xasprintf("%.*s", (int)len, list);
         _cleanup_(freep) char *text = window_normalise(entry);
-        struct window window;
-        if (window_parse(text, &window, err) < 0)
+        if (ret->n == WINDOWS_MAX)
+            return err_set(err, ERR_LIMIT, "there are more than %d windows", WINDOWS_MAX);
+        if (window_parse(text, &ret->items[ret->n++], err) < 0)
             return -(int)err->code;
-        *ret |= window_open(&window, 1, window.has_zone ? t.at : t.at + t.offset_s * 1000);
         list += len + strspn(list + len, ",; ");
     } while (*list != '\0');
     return 0;
 }
 
-/* c:during(windows, zone, time). The text often is a tag, so a mistake in it raises no error. */
-static int l_during(lua_State *L)
+static bool is_any_window_open(const struct windows *list, struct local_time t)
+{
+    for (const struct window *w = list->items; w < list->items + list->n; w++)
+        if (window_open(w, 1, w->has_zone ? t.at : t.at + t.offset_s * 1000))
+            return true;
+    return false;
+}
+
+/* Takes the windows of a method of c. The text often is a tag, so a mistake in it raises no error.
+ * This function then pushes nil and a message, and returns false. */
+static bool l_take_windows(lua_State *L, const char *method, struct windows *ret)
 {
     struct err err;
-    bool is_open = false;
-    if (object_of(sandbox_identity(L, 1)).kind != KIND_CONTEXT)
-        return luaL_error(L, "write c:during(\"mon-fri 08:00-18:00\"), with a colon");
     size_t len;
+    if (object_of(sandbox_identity(L, 1)).kind != KIND_CONTEXT)
+        luaL_error(L, "write c:%s(\"mon-fri 08:00-18:00\"), with a colon", method);
     const char *list = luaL_checklstring(L, 2, &len);
     if (len > WINDOWS_TEXT_MAX)
-        return luaL_error(L, "c:during: the text has more than %d bytes", WINDOWS_TEXT_MAX);
-    if (is_any_window_open(list, l_take_local_time(L, 3, "during"), &is_open, &err) == 0) {
-        lua_pushboolean(L, is_open);
-        return 1;
-    }
+        luaL_error(L, "c:%s: the text has more than %d bytes", method, WINDOWS_TEXT_MAX);
+    if (parse_windows(list, ret, &err) == 0)
+        return true;
     lua_pushnil(L);
     lua_pushstring(L, err.msg);
+    return false;
+}
+
+/* c:during(windows, zone, time) */
+static int l_during(lua_State *L)
+{
+    struct windows list;
+    const struct local_time t = l_take_local_time(L, 3, "during");
+    if (!l_take_windows(L, "during", &list))
+        return 2;
+    lua_pushboolean(L, is_any_window_open(&list, t));
+    return 1;
+}
+
+/* c:next_window(windows, zone, time): when the windows next open, and when they next close. */
+static int l_next_window(lua_State *L)
+{
+    struct windows list;
+    struct local_time t = l_take_local_time(L, 3, "next_window");
+    const char *zone = luaL_optstring(L, 3, "UTC");
+    if (!l_take_windows(L, "next_window", &list))
+        return 2;
+    msec opens = 0, closes = 0;
+    bool was_open = is_any_window_open(&list, t);
+    t.at -= t.at % MINUTE_MS;
+    for (int i = 0; i < SEARCHED_MINUTES && (opens == 0 || closes == 0); i++) {
+        t.at += MINUTE_MS;
+        if (t.at % (30 * MINUTE_MS) == 0) /* a zone changes its offset only then */
+            zone_offset(zone, t.at / 1000, &t.offset_s);
+        bool is_open = is_any_window_open(&list, t);
+        if (is_open != was_open)
+            *(is_open ? &opens : &closes) = t.at;
+        was_open = is_open;
+    }
+    if (opens == 0 || closes == 0) /* they are always open */
+        return 0;
+    lua_pushinteger(L, opens / 1000);
+    lua_pushinteger(L, closes / 1000);
     return 2;
 }
 
@@ -338,6 +391,8 @@ static void l_new_context(struct api *a, int view)
     l_add_method(a, "survives", l_survives);
     l_add_method(a, "date", l_date);
     l_add_method(a, "during", l_during);
+    l_add_method(a, "next_window", l_next_window);
+    l_add_method(a, "announce", l_announce);
     l_add_method(a, "usual", l_usual);
     l_add_method(a, "usual_range", l_usual_range);
     l_freeze(L, "context", object_identity(KIND_CONTEXT, view, 0));

@@ -355,6 +355,24 @@ int l_request_start(lua_State *L)
     return l_request_vm_power(L, true);
 }
 
+/* (c, vm, time) */
+int l_announce(lua_State *L)
+{
+    struct api *a = api_of(L);
+    if (a->mover == NULL)
+        return luaL_error(L, "c:announce can be called only from the hook plan");
+    if (object_of(sandbox_identity(L, 1)).kind != KIND_CONTEXT)
+        return luaL_error(L, "write c:announce(vm, time), with a colon");
+    int vm = api_vm_at(a, 2);
+    lua_Number at = luaL_checknumber(L, 3);
+    if (vm == MODEL_NONE || !(at >= 86400 && at <= 2e11))
+        return luaL_error(L,
+                          "c:announce requires a VM, and a time such as c.now + duration(\"1h\")");
+    if (a->mover->announce != NULL) /* a trial needs no announcements */
+        a->mover->announce(a->mover->ctx, vm, (msec)at * 1000);
+    return 0;
+}
+
 static int l_plan(lua_State *L)
 {
     l_hook_begin(L, lua_touserdata(L, 1));

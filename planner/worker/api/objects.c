@@ -438,7 +438,8 @@ const char *const api_context_fields[] = {"now",         "taken_at",
                                           "stopped_vms", "goal",
                                           "standby",     "wake",
                                           "stop",        "start",
-                                          "during",      NULL};
+                                          "during",      "next_window",
+                                          "announce",    NULL};
 
 static const char *const *const class_fields[] = {NULL, api_host_fields, api_vm_fields,
                                                   api_context_fields};

@@ -5,8 +5,10 @@
 #include <stdio.h>
 
 #include "planner/core/model/policy_text.h"
+#include "planner/core/model/power_policies.h"
 #include "planner/core/model/settings.h"
 #include "planner/core/model/shipped.h"
+#include "planner/core/model/tag_key.h"
 #include "planner/core/planner.h"
 #include "planner/worker/api/hooks_internal.h"
 #include "planner/worker/api/prelude.h"
@@ -308,8 +310,13 @@ void policy_done(struct policy *p)
 
 bool policy_in_scope(const struct policy *p, const struct model_vm *vm)
 {
-    for (int i = 0; i < p->n_scope; i++)
-        if (!text_is(model_tag(&vm->tags, p->scope[i].key), p->scope[i].value))
+    for (int i = 0; i < p->n_scope; i++) {
+        const char *value = model_tag(&vm->tags, p->scope[i].key);
+        if (text_is(value, p->scope[i].value))
+            continue;
+        bool is_list = text_is(p->scope[i].key, TAG_POWER_POLICY);
+        if (!is_list || !power_policies_allow(value, p->scope[i].value))
             return false;
+    }
     return true;
 }

@@ -53,7 +53,8 @@ static void ask_policy(struct evaluation *e, struct model *shown, const struct w
     if (evaluation_load(&other, &(struct err){0}) < 0 || !hooks_are_scheduled(&other.hooks))
         return;
     struct question q = {e, other.policy.name};
-    hook_plan(&other.hooks, &(struct api_mover){ignore_move, note_wake, ignore_vm_power, &q}, NULL);
+    hook_plan(&other.hooks, &(struct api_mover){ignore_move, note_wake, ignore_vm_power, NULL, &q},
+              NULL);
 }
 
 static void ask_policies(struct evaluation *e, struct model *shown)

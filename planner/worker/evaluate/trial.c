@@ -194,7 +194,7 @@ int policy_trial(const struct worker_request *req, struct sandbox_clock *clock, 
         return rc;
     complete_metrics(e.model);
     try_choice(&e);
-    hook_plan(&e.hooks, &(struct api_mover){ignore_move, ignore_power, ignore_vm_power, NULL},
+    hook_plan(&e.hooks, &(struct api_mover){ignore_move, ignore_power, ignore_vm_power, NULL, NULL},
               NULL);
     if (!sandbox_is_spent(e.sandbox) && (rc = api_save_memory(e.api, &e.memory, err)) < 0)
         return rc;

@@ -1,12 +1,15 @@
 #include "planner/worker/evaluate/vm_power.h"
 
 #include "planner/core/constraints/kept_room.h"
+#include "planner/core/model/power_policies.h"
 #include "planner/core/model/tag_key.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/vm_starts.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
+
+#define ANNOUNCEMENTS_MAX 1000 /* of each kind; the leader reads them for every snapshot */
 
 /* ---- which VMs ---- */
 
@@ -21,16 +24,43 @@ static bool needs_action(const struct evaluation *e, int v)
     return vm->state == VM_STOPPED && o->start != NULL && o->start[v];
 }
 
+/* A user's start wins, except in an emergency. A time limit does not bind a safety policy, because
+ * the user could not know of a danger that arises later. */
+static enum fit_code check_users_start(const struct evaluation *e, const struct model_vm *vm,
+                                       struct fit_refusal *ret)
+{
+    if (vm->state != VM_RUNNING || e->objective.is_emergency)
+        return FIT_OK;
+    if (power_policies_allow(vm->runs_despite, e->policy.name))
+        return fit_refuse(ret, FIT_HOLD, "a user has started %s, so it runs until its next stop",
+                          vm_label(vm));
+    if (vm->runs_until > e->now && !policy_overrides_holds(&e->policy))
+        return fit_refuse(ret, FIT_HOLD, "a user has started %s to run until %s", vm_label(vm),
+                          TIME_TEXT(vm->runs_until));
+    return FIT_OK;
+}
+
+static enum fit_code refuse_untagged(const struct evaluation *e, const struct model_vm *vm,
+                                     struct fit_refusal *ret)
+{
+    const char *others = model_tag(&vm->tags, TAG_POWER_POLICY);
+    _cleanup_(freep) char *value =
+        others != NULL ? xasprintf("%s,%s", others, e->policy.name) : xstrdup(e->policy.name);
+    return fit_refuse(ret, FIT_POLICY, "this policy may not stop or start %s; to allow it, run: %s",
+                      vm_label(vm),
+                      SHELL("skein vm tag %s %s=%s", shell_choose_vm_name_or_uuid(vm->name, vm->id),
+                            TAG_POWER_POLICY, value));
+}
+
 static enum fit_code check_vm(const struct evaluation *e, int v, struct fit_refusal *ret)
 {
     const struct model_vm *vm = &e->model->vms[v];
     const struct model_host *host = &e->model->hosts[vm->host];
     const char *name = vm_label(vm);
-    if (!text_is(model_tag(&vm->tags, TAG_POWER_POLICY), e->policy.name))
-        return fit_refuse(
-            ret, FIT_POLICY, "this policy may not stop or start %s; to allow it, run: %s", name,
-            SHELL("skein vm tag %s %s=%s", shell_choose_vm_name_or_uuid(vm->name, vm->id),
-                  TAG_POWER_POLICY, e->policy.name));
+    if (!power_policies_allow(model_tag(&vm->tags, TAG_POWER_POLICY), e->policy.name))
+        return refuse_untagged(e, vm, ret);
+    if (check_users_start(e, vm, ret) != FIT_OK)
+        return FIT_HOLD;
     if (e->objective.stop != NULL && e->objective.start != NULL && e->objective.stop[v] &&
         e->objective.start[v])
         return fit_refuse(ret, FIT_POLICY, "the objective lists %s in both `stop` and `start`",
@@ -79,6 +109,22 @@ bool vm_power_add_wish(void *wishes, const struct api_vm_power *request)
     for (size_t i = 0; i < request->n_vms; i++)
         is_accepted |= add_vm(wishes, request->vms[i], request);
     return is_accepted;
+}
+
+void vm_power_announce(void *wishes, int v, msec at)
+{
+    struct wishes *w = wishes;
+    const struct model_vm *vm = &w->e->model->vms[v];
+    const char *policy = w->e->policy.name;
+    if (!power_policies_allow(model_tag(&vm->tags, TAG_POWER_POLICY), policy))
+        return;
+    if (vm->state != VM_RUNNING && !text_is(vm->stopped_by, policy))
+        return;
+    json_t **events = vm->state == VM_RUNNING ? &w->next_stops : &w->next_starts;
+    if (*events == NULL)
+        *events = json_object();
+    if (json_object_size(*events) < ANNOUNCEMENTS_MAX)
+        json_object_set_new(*events, vm->id, json_integer(at));
 }
 
 /* ---- regaining room ---- */
@@ -251,8 +297,36 @@ json_t *vm_power_list_stops(const struct evaluation *e)
     json_t *uuids = json_array();
     if (e->objective.stop == NULL || e->objective.is_emergency)
         return uuids;
+    for (int v = 0; v < e->model->n_vms; v++) {
+        const struct model_vm *vm = &e->model->vms[v];
+        struct fit_refusal ignored;
+        if (vm->state != VM_RUNNING || !needs_action(e, v))
+            continue;
+        if (check_users_start(e, vm, &ignored) == FIT_OK)
+            json_array_append_new(uuids, json_string(vm->id));
+    }
+    return uuids;
+}
+
+static bool needs_release(const struct evaluation *e, int v)
+{
+    const struct model_vm *vm = &e->model->vms[v];
+    struct fit_refusal ignored;
+    if (vm->state == VM_STOPPED)
+        return needs_action(e, v) && check_vm(e, v, &ignored) == FIT_SOURCE_STATE;
+    if (vm->state != VM_RUNNING || !power_policies_allow(vm->runs_despite, e->policy.name))
+        return false;
+    return !needs_action(e, v);
+}
+
+json_t *vm_power_list_releases(const struct evaluation *e)
+{
+    json_t *uuids = json_array();
+    /* Without its data, the policy has not said whether a VM may run. */
+    if (e->model == NULL || e->decision == DECISION_NO_DATA)
+        return uuids;
     for (int v = 0; v < e->model->n_vms; v++)
-        if (e->model->vms[v].state == VM_RUNNING && needs_action(e, v))
+        if (needs_release(e, v))
             json_array_append_new(uuids, json_string(e->model->vms[v].id));
     return uuids;
 }
@@ -284,7 +358,8 @@ int vm_power_plan(struct evaluation *e, struct err *err)
                                .now = e->now,
                                .vms = vms,
                                .actions_max = count_allowed_actions(e),
-                               .reason = reason};
+                               .reason = reason,
+                               .asks_to_copy = e->objective.copy_storage};
     size_t n = 0;
     for (int v = 0; v < m->n_vms; v++)
         if (needs_action(e, v))

@@ -8,8 +8,9 @@
 
 #include "planner/worker/evaluate/wishes.h"
 
-/* The callback of struct api_mover. */
+/* The callbacks of struct api_mover. */
 bool vm_power_add_wish(void *wishes, const struct api_vm_power *request);
+void vm_power_announce(void *wishes, int vm, msec at);
 
 /* Adds wishes that move other VMs away, if a VM can start only on its host and lacks room there. */
 void vm_power_regain_room(struct wishes *w);
@@ -20,6 +21,11 @@ int vm_power_plan(struct evaluation *e, struct err *err);
 /* Returns a new list of the UUIDs of all VMs that the policy asks to shut down. The plan may omit
  * some of them, because of its limits. */
 json_t *vm_power_list_stops(const struct evaluation *e);
+
+/* Returns a new list of the UUIDs of the VMs whose desired state only the leader can change: those
+ * that the policy cannot start on their host, and those that a user has started against the policy,
+ * which now lets them run. */
+json_t *vm_power_list_releases(const struct evaluation *e);
 
 /* Sets e->not_started if the policy has stopped a VM that its scope no longer includes. */
 void vm_power_note_abandoned_vm(struct evaluation *e);

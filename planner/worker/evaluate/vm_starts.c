@@ -1,7 +1,9 @@
 #include "planner/worker/evaluate/vm_starts.h"
 
+#include "planner/core/constraints/copy_rule.h"
 #include "planner/core/constraints/kept_room.h"
 #include "planner/core/place.h"
+#include "planner/core/plan/predict.h"
 #include "planner/core/wake.h"
 #include "planner/worker/evaluate/handlers.h"
 #include "planner/worker/sandbox/sandbox.h"
@@ -76,6 +78,7 @@ struct planned_starts {
     json_t *reserved; /* the VMs that have a host, as place_job_init() takes them */
     int *to;          /* [model's n_vms] the host of a start in this plan, or MODEL_NONE */
     bool *wake;       /* [n_hosts] */
+    bool may_copy;    /* all hosts can copy the disks of a VM that is to start */
     int n_actions, n_placements;
 };
 
@@ -92,6 +95,7 @@ enum attempt {
     AT_HOME,       /* only the VM's own host */
     ANYWHERE,      /* any host that the policies allow */
     AT_HOME_ALONE, /* the VM's own host, even if a policy refuses it */
+    WITH_DISKS,    /* like ANYWHERE, with a copy of the VM's local disks */
 };
 
 /* *ret is the answer of place_run(), with the placed VM as "placed". */
@@ -99,11 +103,14 @@ static int place(struct planned_starts *p, int v, enum attempt attempt, json_t *
                  struct err *err)
 {
     const struct model *m = p->in->model;
-    const char *home = attempt != ANYWHERE ? m->hosts[m->vms[v].host].name : NULL;
+    bool stays = attempt == AT_HOME || attempt == AT_HOME_ALONE;
+    const char *home = stays ? m->hosts[m->vms[v].host].name : NULL;
     _cleanup_json_ json_t *task =
         json_pack("{s:{s:s, s:i, s:s*}, s:O, s:o}", "request", "vm", m->vms[v].id, "n_plus", 0,
                   "host", home, "reserved", p->reserved, "policies",
                   attempt != AT_HOME_ALONE ? json_incref(p->policies) : json_array());
+    if (attempt == WITH_DISKS)
+        json_object_set_new(json_object_get(task, "request"), "copy_storage", json_true());
     p->n_placements++;
     return placement_choose_host(p->in->req, p->base, task, ret, err);
 }
@@ -165,6 +172,30 @@ static bool may_change_host(const struct planned_starts *p, int v)
     return has_room_in_plan && vm->hold_until <= p->in->now && vm->keep_rule == MODEL_NONE;
 }
 
+/* Returns 1 if another host takes the VM with a copy of its disks. */
+static int try_with_disks(struct planned_starts *p, int v, struct err *err)
+{
+    _cleanup_json_ json_t *answer = NULL;
+    if (!p->may_copy || !may_change_host(p, v))
+        return 0;
+    if (!copy_rule_allows_copy_to_start(p->in->model, v, p->in->asks_to_copy))
+        return 0;
+    if (place(p, v, WITH_DISKS, &answer, err) < 0)
+        return -(int)err->code;
+    return take_answer(p, v, answer);
+}
+
+static const char *explain_other_hosts(const struct planned_starts *p, int v)
+{
+    const struct model *m = p->in->model;
+    if (!may_change_host(p, v))
+        return "";
+    if (fit_has_local_disk(&m->vms[v], &m->hosts[m->vms[v].host]) &&
+        !copy_rule_allows_copy_to_start(m, v, p->in->asks_to_copy))
+        return "; no other host can take it, because " STORAGE_LOCAL_KEY " keeps its disk there";
+    return "; no other host can take it";
+}
+
 static int try_other_hosts(struct planned_starts *p, int v, struct err *err)
 {
     _cleanup_json_ json_t *anywhere = NULL, *at_home = NULL;
@@ -178,13 +209,16 @@ static int try_other_hosts(struct planned_starts *p, int v, struct err *err)
         return -(int)err->code;
     if (take_answer(p, v, at_home))
         return 0;
+    int rc = try_with_disks(p, v, err);
+    if (rc != 0)
+        return MIN(rc, 0);
     const json_t *rejected = json_array_get(json_object_get(at_home, "rejected"), 0);
     enum fit_code code = fit_code_from_name(text_of(rejected, "code"));
     struct fit_refusal why = {0};
     fit_refuse(&why, code != FIT_COUNT ? code : FIT_LOAD, "cannot start %s: %s%s",
                vm_label(&p->in->model->vms[v]),
                text_or(rejected, "message", "its host does not accept it"),
-               anywhere != NULL ? "; no other host can take it" : "");
+               explain_other_hosts(p, v));
     vm_power_add_refusal(p->result, v, &why);
     return 0;
 }
@@ -245,6 +279,29 @@ static bool step_takes(const struct model *m, const struct planner_result *r, in
            in < m->limits.inflow_per_host;
 }
 
+static void add_relocation(const struct planned_starts *p, int v, int step)
+{
+    const struct model *m = p->in->model;
+    struct planner_action move = {.type = PLAN_MIGRATE,
+                                  .vm = v,
+                                  .from = m->vms[v].host,
+                                  .to = p->to[v],
+                                  .step = step,
+                                  .how.mode = MIGRATE_OFFLINE,
+                                  .reason =
+                                      "the definition moves to the host on which the VM starts"};
+    if (fit_offline(m, v, move.to, false, NULL) != FIT_OK) {
+        const struct migration_choice copy = {.mode = MIGRATE_OFFLINE,
+                                              .storage = MIGRATE_STORAGE_ALL};
+        predict_as_asked(m, v, move.from, move.to, &copy, &move.how, &move.estimate);
+        sandbox_text(move.reason, sizeof move.reason,
+                     "%s cannot start on %s, so its disks move to another host",
+                     vm_label(&m->vms[v]), m->hosts[move.from].name);
+        p->result->makespan_ms += move.estimate.ms;
+    }
+    vm_power_add_action(p->result, move);
+}
+
 static void add_start(const struct planned_starts *p, int v)
 {
     const struct model *m = p->in->model;
@@ -252,15 +309,7 @@ static void add_start(const struct planned_starts *p, int v)
     if (from != to) {
         while (!step_takes(m, p->result, step, from, to))
             step++;
-        vm_power_add_action(
-            p->result, (struct planner_action){
-                           .type = PLAN_MIGRATE,
-                           .vm = v,
-                           .from = from,
-                           .to = to,
-                           .step = step++,
-                           .how.mode = MIGRATE_OFFLINE,
-                           .reason = "the definition moves to the host on which the VM starts"});
+        add_relocation(p, v, step++);
     }
     struct planner_action *start = vm_power_add_action(
         p->result,
@@ -298,7 +347,9 @@ int vm_starts_plan(const struct vm_starts *starts, struct planner_result *result
     const struct model *m = starts->model;
     if (starts->n_vms == 0)
         return 0;
+    _cleanup_json_ json_t *state = json_loads(or_empty(m->decision_state_json), 0, NULL);
     _cleanup_(planned_starts_done) struct planned_starts p = {
+        .may_copy = !json_path_is_true(state, "starts_copy_no_disks"),
         .in = starts,
         .result = result,
         .policies = m->guards_json != NULL ? json_loads(m->guards_json, 0, NULL) : json_array(),

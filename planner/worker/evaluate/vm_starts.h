@@ -2,7 +2,8 @@
  * only.
  *
  * A VM starts on its own host if that host is fit. Otherwise, the placement of skein vm start
- * chooses a host, and the definition moves there first. If a VM needs a host in standby, the plan
+ * chooses a host, and the definition moves there first. Local disks are copied only as a last
+ * resort, and only if storage.local allows that. If a VM needs a host in standby, the plan
  * only wakes that host, because libvirt may then start the VM by itself. The next plan continues.
  *
  * A start may use the N+k reserve, because the VM only takes back the capacity that it had. */
@@ -22,6 +23,7 @@ struct vm_starts {
     size_t n_vms;
     int actions_max;    /* of the whole result */
     const char *reason; /* of each start */
+    bool asks_to_copy;  /* the policy copies disks if storage.local is not set */
 };
 
 /* Adds the actions and refusals to a result that has at most one step. */

@@ -27,6 +27,8 @@ void wishes_free(struct wishes *w)
         free(w->vm_power_why[v]);
     }
     free(w->vm_power_why);
+    json_decref(w->next_stops);
+    json_decref(w->next_starts);
     search_state_freep(&w->solve.s);
     lower_freep(&w->solve.l);
     destinations_free(w->destinations);
@@ -374,7 +376,8 @@ int wishes_collect(struct evaluation *e, struct err *err)
         sandbox_text(w->remark, sizeof w->remark, "the policy is outside its schedule");
     } else if (rc == 0) {
         evaluation_show(e, e->shared->at);
-        const struct api_mover mover = {on_move, power_wishes_add, vm_power_add_wish, w};
+        const struct api_mover mover = {on_move, power_wishes_add, vm_power_add_wish,
+                                        vm_power_announce, w};
         rc = hook_plan(&e->hooks, &mover, err);
     }
     if (rc == 0)

@@ -40,12 +40,13 @@ struct wishes {
     struct solve solve;           /* the placement after the wishes so far; made at its first use */
     struct planner_move *waiting; /* the policy's plan that awaits approval */
     int n_waiting;
-    char **power_why;          /* [n_hosts] why the host should wake or enter standby, or NULL */
-    char **vm_power_why;       /* [n_vms] why the VM should shut down or start, or NULL */
-    bool is_power_only;        /* the search serves only those requests (power_wishes.h) */
-    bool has_misplaced_vms;    /* a VM is on a refused host, or a sum is above its limit */
-    bool is_out_of_time;       /* the preferences of some VMs were not examined */
-    bool has_too_small_gain;   /* a VM prefers another host, but not enough for a move */
+    char **power_why;    /* [n_hosts] why the host should wake or enter standby, or NULL */
+    char **vm_power_why; /* [n_vms] why the VM should shut down or start, or NULL */
+    json_t *next_stops, *next_starts; /* {UUID: ms} from c:announce(), or NULL */
+    bool is_power_only;               /* the search serves only those requests (power_wishes.h) */
+    bool has_misplaced_vms;           /* a VM is on a refused host, or a sum is above its limit */
+    bool is_out_of_time;              /* the preferences of some VMs were not examined */
+    bool has_too_small_gain;          /* a VM prefers another host, but not enough for a move */
     milli best_own_points;     /* for the next WISH_PREFER: the policy's highest rating of a host */
     char remark[FIT_TEXT_MAX]; /* something that the policy wants, but that is not a wish */
 };

@@ -177,6 +177,12 @@ json_t *evaluation_health(struct evaluation *e)
         json_object_set_new(health, "stranded", clean_json(e->not_stopped));
     _cleanup_json_ json_t *stops = vm_power_list_stops(e);
     put_unless_empty(health, "stops", stops);
+    if (e->wishes != NULL) {
+        put_unless_empty(health, "next_stops", e->wishes->next_stops);
+        put_unless_empty(health, "next_starts", e->wishes->next_starts);
+    }
+    _cleanup_json_ json_t *releases = vm_power_list_releases(e);
+    put_unless_empty(health, "releases", releases);
     vm_power_note_abandoned_vm(e);
     if (e->not_started[0] != '\0')
         json_object_set_new(health, "not_started", clean_json(e->not_started));

@@ -154,6 +154,14 @@ local function hosts_to_power_down(hosts, failing)
     return sleepers:where(function(h) return h.name ~= lookout.name end)
 end
 
+-- The tag power_policy lists the policies that may stop the VM.
+local function may_stop(c, vm)
+    for name in (vm.tags.power_policy or ""):gmatch("[^, ]+") do
+        if name == c.policy then return true end
+    end
+    return false
+end
+
 -- Returns the marked VMs of the lowest priorities: at least a third of them, so that a few plans stop them all.
 local function vms_to_stop(c, refuges)
     local _, emptiest = refuges:max("mem.free")
@@ -163,7 +171,7 @@ local function vms_to_stop(c, refuges)
             and (thermal(vm.host).minutes_left or math.huge) > LAST_MINUTES
     end
     local marked = c.vms:where(function(vm)
-        return vm.tags.power_policy == c.policy and vm.state == "running" and vm.persistent ~= false
+        return may_stop(c, vm) and vm.state == "running" and vm.persistent ~= false
             and vm.host ~= nil and is_failing(vm.host) and justifies(vm.host) == "stop_vms" and not may_yet_leave(vm)
     end):sort_by("priority")
     if #marked == 0 then return nil end
@@ -225,7 +233,7 @@ function M.recover(c)
     if #wake > 0 then return task("the air has stayed cool, so hosts return: " .. wake:names(), {}, { wake = wake }) end
 
     local start = c.vms:where(function(vm)
-        return vm.stopped_by == c.policy and vm.tags.power_policy == c.policy and vm.host ~= nil and not is_hot(vm.host)
+        return vm.stopped_by == c.policy and may_stop(c, vm) and vm.host ~= nil and not is_hot(vm.host)
     end)
     if #start > 0 then return task("the air has stayed cool, so VMs return: " .. start:names(), {}, { start = start }) end
 

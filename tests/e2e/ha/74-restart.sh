@@ -121,12 +121,13 @@ restarts_in_place() {
     local host
     host=$(host_of db1)
     # shellcheck disable=SC2016 # the host's shell
-    lab exec "$host" sh -c 'kill -KILL "$(cat /run/libvirt/qemu/db1.pid)"'
-    wait_until 3 booted 3 db1
+    lab exec "$host" sh -c 'kill "-$1" "$(cat /run/libvirt/qemu/db1.pid)"' - "$1"
+    wait_until 3 booted "$2" db1
     guest_is db1 "$host"
     wait_until 5 recovery_has '.state == "SUCCEEDED" and (.moves[0].reason | test("has crashed"))'
 }
-check "a VM whose QEMU is killed runs again on its host within 3 s" restarts_in_place
+check "a VM whose QEMU is killed runs again on its host within 3 s" restarts_in_place KILL 3
+check "a QEMU that ends on SIGTERM is no shutdown either" restarts_in_place TERM 4
 
 # A Linux guest writes this port when it panics.
 panic_off1() { virsh_on "$(host_of off1)" qemu-monitor-command off1 --hmp 'o /b 0x505 1'; }

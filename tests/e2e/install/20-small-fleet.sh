@@ -5,7 +5,7 @@
 # needs: machines
 # duration: 300
 # timeout: 1800
-# covers: agent/ctl/setup/ agent/ctl/removal/ agent/core/leader/roll.c agent/core/state/stopped_vms.c
+# covers: agent/ctl/setup/ agent/ctl/removal/ agent/core/leader/roll.c agent/core/state/desired.c
 # shellcheck disable=SC2016 # the machines' variables
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

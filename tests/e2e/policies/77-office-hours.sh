@@ -4,7 +4,7 @@
 #
 # needs: lab
 # duration: 300
-# covers: policies/office_hours agent/core/state/stopped_vms agent/core/needs/stopped_vms planner/worker/evaluate/vm_
+# covers: policies/office_hours agent/core/state/desired agent/core/ha/desired agent/io/libvirt/vm/autostart agent/core/needs/stopped_vms planner/worker/evaluate/vm_
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
@@ -45,6 +45,7 @@ for policy in rest office_hours; do check "$policy is automatic" skein policy au
 # ---- the night
 check "the hours end" hours -5 -1
 check "the VMs shut down" wait_until 90 all_are stopped
+has_autostart() { virsh_on "$(skein vm list -o json | jq -r '.vms[] | select(.name == "auto").host')" dominfo auto | grep -q "^Autostart: *$1"; }
 check "their host enters standby, although one of them has autostart" wait_until 90 sleeps
 old=$(planner_seen_by hv1)
 [ "$old" != hv1 ] || EYE=hv2
@@ -55,12 +56,15 @@ lab agent start "$old" --agent-config "$WORK/agent.extra"
 # ---- the morning
 check "the hours begin" wait_until 30 hours -1 +4
 check "all VMs run" wait_until 180 all_are running
+check "the autostart is back" wait_until 10 has_autostart enable
 check "the local disk has kept its VM on hv4" guest_is local hv4
 for vm in shared auto local; do check "$vm has booted again" wait_until 60 beats $vm; done
 
 # ---- without the policy
 check "the hours end again" hours -5 -1
 check "the VMs shut down again" wait_until 120 all_are stopped
+check "a stopped VM does not start with its host" wait_until 10 has_autostart disable
+check "why says when it starts" wait_until 30 prints "Policy office_hours starts it at" skein why auto
 check "hv4 takes no VMs" skein host cordon hv4 $(as operator)
 check "the policy is switched off" skein policy off office_hours $(as admin)
 check "the leader starts a VM on another host" wait_until 90 vm_is shared running

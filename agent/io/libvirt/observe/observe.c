@@ -7,6 +7,7 @@
 #include "agent/io/host/storage/pool_records.h"
 #include "agent/io/libvirt/observe/observer.h"
 #include "proto/base/clock.h"
+#include "proto/base/texts.h"
 
 /* The agent abandons an observation after 10 s. Both times count from the request. */
 #define WORK_TIMEOUT_MS 6000
@@ -14,6 +15,8 @@
 
 #define SHORT_WAIT_MS 300 /* enough for a healthy libvirt, so granted even after the deadline */
 #define SURVEY_TIMEOUT_MS 86400000 /* a survey needs complete results, and has its own timeout */
+#define POLICY_STOP_MS (25 * (msec)60000) /* as long as the leader waits for the shutdown */
+#define TERMINATED_MAX 4096               /* more than a host runs */
 #define EVENTS_MAX 8192
 
 struct observer *observer_new(struct libvirt *lv)
@@ -32,6 +35,7 @@ void observer_free(struct observer *o)
     observe_list_done(o);
     observe_host_done(o);
     free(o->events);
+    texts_free(o->terminated, o->n_terminated);
     pthread_cond_destroy(&o->idle);
     pthread_mutex_destroy(&o->lock);
     free(o);
@@ -39,10 +43,35 @@ void observer_free(struct observer *o)
 
 /* ---- events ---- */
 
+/* Locked. A running observation may already list the domain as shut off, so this cannot wait for
+ * the next one. */
+static void note_termination(struct observer *o, const char *uuid, enum libvirt_event kind)
+{
+    size_t at = texts_index_n(o->terminated, o->n_terminated, uuid);
+    if (kind == LIBVIRT_EVENT_TERMINATED)
+        strings_add(&o->terminated, &o->n_terminated, uuid);
+    else if (kind == LIBVIRT_EVENT_STARTED && at < o->n_terminated)
+        strings_remove(o->terminated, &o->n_terminated, at);
+    /* Nothing removes the UUID of a domain that has been deleted. */
+    if (o->n_terminated > TERMINATED_MAX)
+        strings_remove(o->terminated, &o->n_terminated, 0);
+}
+
+bool observer_was_terminated(const struct observer *o, const char *uuid)
+{
+    pthread_mutex_t *lock = (pthread_mutex_t *)&o->lock;
+    pthread_mutex_lock(lock);
+    bool was_terminated = texts_contain_n(o->terminated, o->n_terminated, uuid);
+    pthread_mutex_unlock(lock);
+    return was_terminated;
+}
+
 void libvirt_note_event(struct libvirt *lv, const char *uuid, enum libvirt_event kind)
 {
     struct observer *o = lv->observer;
     pthread_mutex_lock(&o->lock);
+    if (uuid != NULL)
+        note_termination(o, uuid, kind);
     if (uuid == NULL || o->n_events == EVENTS_MAX) {
         o->has_lost_events = true;
     } else {
@@ -56,11 +85,13 @@ void libvirt_note_event(struct libvirt *lv, const char *uuid, enum libvirt_event
 static void apply_event(struct observer *o, const struct domain_event *event)
 {
     struct known_domain *k = observer_find_domain(o, event->uuid);
-    if (event->kind == LIBVIRT_EVENT_SETTLED)
+    if (event->kind == LIBVIRT_EVENT_SETTLED || event->kind == LIBVIRT_EVENT_STARTED)
         strings_add(&o->to_relist, &o->n_to_relist, event->uuid);
     if (k == NULL)
         return;
     k->need = DESCRIBE_CHANGED;
+    if (event->kind == LIBVIRT_EVENT_STOPS_FOR_POLICY)
+        k->policy_stop_until = clock_mono() + POLICY_STOP_MS;
     if (event->kind == LIBVIRT_EVENT_LEAVES)
         k->is_leaving = true;
     /* While its QEMU exits, the domain cannot be listed. It must not seem to run on both hosts. */

@@ -129,7 +129,18 @@ static void add_temporary_blocker(const struct observer *o, const struct known_d
 
 /* ---- state and load ---- */
 
-static void fill_state(const struct known_domain *k, Skein__VmDetail *vm)
+static bool has_crashed(const struct observer *o, const struct known_domain *k)
+{
+    if (k->state != VIR_DOMAIN_SHUTOFF)
+        return false;
+    /* virsh destroy also sends a signal, but leaves another reason. */
+    if (k->reason == VIR_DOMAIN_SHUTOFF_SHUTDOWN)
+        return observer_was_terminated(o, k->uuid);
+    /* DAEMON: a restarted libvirtd has killed a QEMU that it could not take over. */
+    return k->reason == VIR_DOMAIN_SHUTOFF_CRASHED || k->reason == VIR_DOMAIN_SHUTOFF_DAEMON;
+}
+
+static void fill_state(const struct observer *o, const struct known_domain *k, Skein__VmDetail *vm)
 {
     int state = k->state, reason = k->reason;
     vm->has_state = state != VIR_DOMAIN_NOSTATE;
@@ -141,10 +152,7 @@ static void fill_state(const struct known_domain *k, Skein__VmDetail *vm)
         (state == VIR_DOMAIN_RUNNING &&
          (reason == VIR_DOMAIN_RUNNING_POSTCOPY || reason == VIR_DOMAIN_RUNNING_POSTCOPY_FAILED));
     vm->has_leaving = vm->leaving = k->is_leaving;
-    /* DAEMON: a restarted libvirtd has killed a QEMU that it could not take over. */
-    vm->has_crashed = vm->crashed =
-        state == VIR_DOMAIN_SHUTOFF &&
-        (reason == VIR_DOMAIN_SHUTOFF_CRASHED || reason == VIR_DOMAIN_SHUTOFF_DAEMON);
+    vm->has_crashed = vm->crashed = has_crashed(o, k);
     vm->has_paused_by_io_error = vm->paused_by_io_error =
         state == VIR_DOMAIN_PAUSED && reason == VIR_DOMAIN_PAUSED_IOERROR;
     CODEC_SET(vm, persistent, k->description.persistent);
@@ -196,7 +204,7 @@ static Skein__VmDetail *report_domain(const struct observer *o, struct known_dom
     /* While the list hangs, a change such as a new disk may stay unread for minutes. */
     if (o->partial_since != 0 && k->need == DESCRIBE_CHANGED && !k->is_leaving)
         CODEC_SET(vm, pending, 1);
-    fill_state(k, vm);
+    fill_state(o, k, vm);
     add_temporary_blocker(o, k, vm);
     backup_drop_other_blockers_if_active(vm);
     fill_last_run(o, k, vm);

@@ -73,7 +73,8 @@ struct known_domain {
     bool autostart;
     bool was_running; /* on this host, so it cannot be incoming any more */
     bool is_incoming, is_leaving, is_unresponsive;
-    bool run_noted; /* see host/last_run.h */
+    msec policy_stop_until; /* monotonic: a shutdown before then follows a policy's request */
+    bool run_noted;         /* see host/last_run.h */
 
     struct description description;
     enum describe_need need;
@@ -99,6 +100,10 @@ struct observer {
     unsigned waiting; /* observations */
     struct domain_event *events;
     size_t n_events, cap_events;
+    /* The UUIDs of the domains whose last run a signal has ended. libvirt's state says "shut down"
+     * for them, and only the event tells the difference. */
+    char **terminated;
+    size_t n_terminated;
 
     struct libvirt *lv; /* owns the observer */
     uint64_t round;     /* counts the observations */
@@ -136,6 +141,8 @@ struct observer {
 
 /* ---- observe.c ---- */
 
+/* Returns true if a signal has ended the domain's last run. */
+bool observer_was_terminated(const struct observer *o, const char *uuid);
 /* Returns the monotonic time until which to wait for a query that has just been started. */
 msec observer_wait_until(const struct observer *o, msec timeout);
 /* Returns true if a step that began at `began` and has this budget may do more work. */

@@ -50,9 +50,15 @@ static int stop(struct hypervisor *hv, const char *uuid, bool saves, struct err 
     return 0;
 }
 
-int libvirt_shutdown(struct hypervisor *hv, const char *uuid, struct err *err)
+int libvirt_shutdown(struct hypervisor *hv, const struct hv_move *move, struct err *err)
 {
-    return stop(hv, uuid, false, err);
+    if (stop(hv, move->uuid, false, err) < 0)
+        return -(int)err->code;
+    if (move->autostart) {
+        libvirt_note_event((struct libvirt *)hv, move->uuid, LIBVIRT_EVENT_STOPS_FOR_POLICY);
+        libvirt_request_observation((struct libvirt *)hv);
+    }
+    return 0;
 }
 
 int libvirt_suspend(struct hypervisor *hv, const char *uuid, struct err *err)

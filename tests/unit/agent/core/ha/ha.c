@@ -1,5 +1,6 @@
 /* The rules of the VM inventory: holders, losses, proofs and limits. After every change, the state
  * is replaced by its own image, and is then packed, so each test also covers both. */
+#include "agent/core/ha/records_0_7.h"
 #include "tests/lib/test.h"
 
 #include <stdio.h>
@@ -1000,13 +1001,13 @@ static void a_parked_vm_starts_only_with_the_cluster(void **arg)
     struct fixture *f = *arg;
     report_vm(f, "hv1", DB2, HA_PRESENCE(STOPPED), true);
     struct ha_time now = next_entry(f);
-    ha_mark_vms_for_cluster_shutdown(f->ha, now);
+    ha_stop_vms_with_cluster(f->ha, "ada", now);
     report(f, "hv1", HA_PRESENCE(STOPPED));
     f->boot++;
     assert_err(claim(f, "hv1", HA_CLAIM(START)), &f->err, ERR_CONFLICT, "skein cluster start");
     now = next_entry(f);
-    ha_set_vm_cluster_shutdown_state(f->ha, DB1, HA_PARKING(START), now);
-    ha_set_vm_cluster_shutdown_state(f->ha, DB2, HA_PARKING(START), now);
+    ha_give_cluster_turn(f->ha, DB1, CLUSTER_TURN(START), "ada", now);
+    ha_give_cluster_turn(f->ha, DB2, CLUSTER_TURN(START), "ada", now);
     restart_on(f, "hv2");
     assert_int_equal(ha_vm(f->ha, DB2)->state, HA_RECORD(STOPPED));
 }
@@ -1017,8 +1018,8 @@ static void a_restarting_vm_stops_with_the_cluster(void **arg)
     fence(f, "hv1");
     assert_ok(claim(f, "hv2", HA_CLAIM(RESTART)), &f->err);
     struct ha_time now = next_entry(f);
-    ha_mark_vms_for_cluster_shutdown(f->ha, now);
-    assert_int_equal(db1(f)->parking, HA_PARKING(WAIT));
+    ha_stop_vms_with_cluster(f->ha, "ada", now);
+    assert_int_equal(db1(f)->parking, CLUSTER_TURN(WAIT));
 }
 
 static void a_vm_of_another_manager_is_not_parked(void **arg)
@@ -1026,9 +1027,9 @@ static void a_vm_of_another_manager_is_not_parked(void **arg)
     struct fixture *f = *arg;
     f->obstacle = HA_OBSTACLE_MANAGED;
     report_vm(f, "hv1", DB2, HA_PRESENCE(RUNS), false);
-    ha_mark_vms_for_cluster_shutdown(f->ha, next_entry(f));
-    assert_int_equal(db1(f)->parking, HA_PARKING(WAIT));
-    assert_int_equal(ha_vm(f->ha, DB2)->parking, HA_PARKING(NONE));
+    ha_stop_vms_with_cluster(f->ha, "ada", next_entry(f));
+    assert_int_equal(db1(f)->parking, CLUSTER_TURN(WAIT));
+    assert_int_equal(ha_vm(f->ha, DB2)->parking, CLUSTER_TURN(NONE));
 }
 
 static void a_crash_in_a_migration_is_recorded_without_restarts(void **arg)
@@ -1074,14 +1075,14 @@ static void a_vm_that_does_not_start_with_the_cluster_is_down(void **arg)
     struct fixture *f = *arg;
     report_vm(f, "hv1", DB2, HA_PRESENCE(RUNS), false);
     struct ha_time now = next_entry(f);
-    ha_mark_vms_for_cluster_shutdown(f->ha, now);
+    ha_stop_vms_with_cluster(f->ha, "ada", now);
     report_vm(f, "hv1", DB2, HA_PRESENCE(STOPPED), false);
     now = next_entry(f);
-    ha_set_vm_cluster_shutdown_state(f->ha, DB2, HA_PARKING(START), now);
-    ha_record_failed_cluster_start(f->ha, DB2, now);
+    ha_give_cluster_turn(f->ha, DB2, CLUSTER_TURN(START), "ada", now);
+    records_0_7_note_failed_start(f->ha, DB2, now);
     assert_int_equal(ha_vm(f->ha, DB2)->state, HA_RECORD(INTERRUPTED));
     report_vm(f, "hv1", DB2, HA_PRESENCE(RUNS), false);
-    ha_record_failed_cluster_start(f->ha, DB2, now);
+    records_0_7_note_failed_start(f->ha, DB2, now);
     assert_int_equal(ha_vm(f->ha, DB2)->state, HA_RECORD(RUNNING));
 }
 

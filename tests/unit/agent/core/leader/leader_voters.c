@@ -3,7 +3,6 @@
 
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/planning/needed.h"
-#include "agent/core/state/stopped_vms.h"
 #include "agent/core/voters/voters.h"
 #include "proto/canon.h"
 

@@ -1,0 +1,64 @@
+#include "agent/core/api/desired.h"
+
+#include "agent/core/planning/schedules.h"
+#include "agent/core/state/desired.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
+
+struct api_schedules api_get_schedules(const struct api_context *c)
+{
+    if (!api_leads(c))
+        return (struct api_schedules){0};
+    const struct planning *planning = leader_get_planning(c->duty);
+    return (struct api_schedules){schedules_list(planning, false), schedules_list(planning, true)};
+}
+
+void api_schedules_done(struct api_schedules *schedules)
+{
+    json_decref(schedules->stops);
+    json_decref(schedules->starts);
+}
+
+static void put_time(json_t *o, const char *key, msec at)
+{
+    if (at > 0)
+        json_object_set_new(o, key, canon_time((uint64_t)at));
+}
+
+static void put_precedence(const struct api_context *c, const Skein__DesiredState *desired,
+                           json_t *o)
+{
+    if ((msec)desired->until_ms > c->step->now.wall)
+        put_time(o, "runs_until", hv_clock_at(&c->step->now.clock, (msec)desired->until_ms));
+    if (desired->n_overrides == 0)
+        return;
+    json_t *policies = json_array();
+    for (size_t i = 0; i < desired->n_overrides; i++)
+        json_array_append_new(policies, api_text(desired->overrides[i]));
+    json_object_set_new(o, "overrides", policies);
+}
+
+void api_put_desired(const struct api_context *c, const struct api_schedules *schedules,
+                     const Skein__VmRecord *vm, json_t *o)
+{
+    const Skein__DesiredState desired = state_get_desired(c->state, vm);
+    const json_t *stop = json_object_get(schedules->stops, vm->uuid);
+    bool should_run = desired.target == DESIRED(RUNNING);
+    if (should_run && !ha_vm_is_down(vm) && !desired_is_governed(&desired) && stop == NULL)
+        return;
+    json_t *shown = json_pack("{s:s, s:s}", "state", desired_target_name(desired.target), "source",
+                              desired_source_name(desired.source));
+    if (desired.by != NULL)
+        json_object_set_new(shown, "by", api_text(desired.by));
+    put_time(shown, "since", (msec)desired.changed_ms);
+    if (should_run) {
+        put_precedence(c, &desired, shown);
+        put_time(shown, "stops_at", json_integer_at_path(stop, "at"));
+    } else if (state_stop_has_ended(c->state, &desired)) {
+        json_object_set_new(shown, "is_due", json_true());
+    } else if (desired_get_policy(&desired) != NULL) {
+        put_time(shown, "starts_at",
+                 json_integer_at_path(json_object_get(schedules->starts, vm->uuid), "at"));
+    }
+    json_object_set_new(o, "desired", shown);
+}

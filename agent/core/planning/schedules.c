@@ -1,0 +1,53 @@
+#include "agent/core/planning/schedules.h"
+
+#include "proto/json_read.h"
+
+/* A copy takes minutes, and a shut-off VM does not keep its host from entering standby. */
+#define SOON_MS (30 * (msec)60000)
+
+static void add_event(json_t *events, const char *uuid, const char *policy, json_int_t at)
+{
+    const json_t *known = json_object_get(events, uuid);
+    if (known == NULL || at < json_integer_at_path(known, "at"))
+        json_object_set_new(events, uuid, json_pack("{s:s, s:I}", "policy", policy, "at", at));
+}
+
+json_t *schedules_list(const struct planning *planning, bool starts)
+{
+    json_t *events = json_object();
+    const char *key = starts ? "next_starts" : "next_stops";
+    for (size_t i = 0; i < planning->n_evaluators; i++) {
+        const struct evaluator *e = &planning->evaluators[i];
+        if (e->in_shadow || e->resting || e->q.health == NULL)
+            continue;
+        _cleanup_json_ json_t *health = json_loads(e->q.health, 0, NULL);
+        JSON_EACH_MEMBER (uuid, at, json_object_get(health, key))
+            add_event(events, uuid, e->policy, json_integer_value(at));
+        if (starts)
+            continue;
+        JSON_EACH (uuid, json_object_get(health, "stops"))
+            add_event(events, or_empty(json_string_value(uuid)), e->policy, 0);
+    }
+    return events;
+}
+
+void schedules_keep_vms(const struct planning *planning, const struct step *s, const char *policy,
+                        struct fleet_model *fleet)
+{
+    const struct evaluator *e = planning_find_evaluator(planning, policy, false);
+    if (e == NULL || e->class == NULL || !e->class->is_preference)
+        return;
+    _cleanup_json_ json_t *stops = schedules_list(planning, false);
+    JSON_EACH_MEMBER (uuid, stop, stops) {
+        const struct model_vm *vm = fleet_find_vm(fleet, uuid);
+        if (vm == NULL || vm->state != VM_RUNNING || vm->local_disk_mib <= 0)
+            continue;
+        if (json_integer_at_path(stop, "at") > moment_world(&s->now) + SOON_MS)
+            continue;
+        _cleanup_(freep) char *name = xasprintf("policy %s is about to stop %.60s",
+                                                text_of(stop, "policy"), or_empty(vm->name));
+        json_array_append_new(json_object_get(fleet->terms, "rules"),
+                              json_pack("{s:s, s:s, s:s, s:[s]}", "name", name, "type", "keep",
+                                        "enforcement", "must", "vms", uuid));
+    }
+}
