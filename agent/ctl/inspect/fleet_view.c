@@ -95,6 +95,21 @@ static char *held_cell(const json_t *vm)
     return xstrdup(text_of(vm, "hold_until"));
 }
 
+/* Lists the VM's blockers, and the devices that keep it on its host while it runs. */
+static char *blockers_cell(const json_t *vm)
+{
+    _cleanup_json_ json_t *all = json_array();
+    JSON_EACH (blocker, json_at(vm, "blockers"))
+        json_array_append_new(all, json_string(or_empty(json_string_value(blocker))));
+    JSON_EACH (device, json_at(vm, "devices")) {
+        if (json_path_is_true(device, "migratable") || json_path_equals(vm, "state", "stopped"))
+            continue;
+        json_array_append_new(all, json_sprintf("DEVICE: %s cannot be migrated",
+                                                text_or(device, "type", "a device")));
+    }
+    return json_array_size(all) > 0 ? json_join(all, ", ") : xstrdup("");
+}
+
 static const struct table_column vm_columns[] = {
     {"VM", .path = "name", .absent = "?"},
     {"HOST", .path = "host"},
@@ -108,7 +123,7 @@ static const struct table_column vm_columns[] = {
     {"OWNER", .path = "owner", .wide = true},
     {"PRIORITY", .path = "priority", .unit = CELL_NUMBER, .wide = true},
     {"UUID", .path = "uuid", .wide = true},
-    {"BLOCKERS", .path = "blockers", .unit = CELL_LIST, .absent = "", .wide = true},
+    {"BLOCKERS", .cell = blockers_cell, .wide = true},
     {"TAGS", .cell = tags_cell, .wide = true},
     {"DISK SIZE", .path = "disk_capacity_mib", .unit = CELL_MIB, .wide = true},
     {"DISK USED", .path = "disk_allocated_mib", .unit = CELL_MIB, .wide = true},
