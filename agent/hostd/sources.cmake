@@ -163,6 +163,7 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/host/storage/device.c
     agent/io/host/storage/digest.c
     agent/io/host/storage/file_attributes.c
+    agent/io/host/storage/file_data.c
     agent/io/host/storage/file_records.c
     agent/io/host/storage/files.c
     agent/io/host/storage/image.c
@@ -264,6 +265,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/storage/rbd.c
     agent/io/libvirt/storage/rbd_watch.c
     agent/io/libvirt/storage/snapshot_files.c
+    agent/io/libvirt/storage/volume_wipe.c
     agent/io/libvirt/storage/writers.c
     agent/io/libvirt/vm/autostart.c
     agent/io/libvirt/vm/backup.c

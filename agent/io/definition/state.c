@@ -4,6 +4,7 @@
 
 #include "agent/io/definition/xml_priv.h"
 #include "proto/base/hash.h"
+#include "proto/base/path.h"
 #include "proto/base/texts.h"
 
 #define FILTER_DEPTH_MAX 64 /* bounds the recursion; libvirt itself rejects cycles */
@@ -38,7 +39,7 @@ char *state_nvram_path(const char *domain)
     node_t nvram = xml_child(os, "nvram"), source = xml_child(nvram, "source");
     _xml_text_ path = source != NULL ? xml_attr(source, "file") : xml_content(nvram);
     if (path != NULL && path[0] == '/')
-        return xstrdup(path);
+        return path_simplify(xstrdup(path));
     /* With firmware auto-selection, libvirt 9.0 fills in the path only when the VM starts. */
     _xml_text_ name = xml_content(xml_child(root, "name"));
     bool automatic = xml_attr_is(os, "firmware", "efi") && source == NULL && name != NULL &&
@@ -53,8 +54,8 @@ static void add_layers(struct state_strings *files, node_t disk, bool with_backi
     for (node_t layer = disk; layer != NULL;
          layer = with_backing ? xml_child(layer, "backingStore") : NULL) {
         node_t source = xml_child(layer, "source");
-        _xml_text_ file = xml_attr(source, "file");
-        _xml_text_ device = xml_attr(source, "dev");
+        _xml_text_ file = path_simplify(xml_attr(source, "file"));
+        _xml_text_ device = path_simplify(xml_attr(source, "dev"));
         _xml_text_ pool = xml_attr(source, "pool");
         _xml_text_ volume = xml_attr(source, "volume");
         _cleanup_(freep) char *in_pool =
@@ -73,7 +74,7 @@ static int add_snapshot_files(const char *snapshot, bool with_backing, struct st
     if (xml_parse("snapshot", snapshot, "domainsnapshot", &doc, err) < 0)
         return -(int)err->code;
     node_t root = xmlDocGetRootElement(doc);
-    _xml_text_ memory = xml_attr(xml_child(root, "memory"), "file");
+    _xml_text_ memory = path_simplify(xml_attr(xml_child(root, "memory"), "file"));
     if (memory != NULL)
         strings_add(&files->items, &files->n, memory);
     foreach (disk, xml_child(root, "disks"), "disk")

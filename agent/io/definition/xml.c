@@ -3,6 +3,7 @@
 #include "agent/io/definition/xml_priv.h"
 #include "planner/core/model/model.h"
 #include "proto/base/hash.h"
+#include "proto/base/path.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
 
@@ -49,7 +50,8 @@ static void read_disk_source(struct domain_disk *disk, node_t n)
     node_t source = xml_child(n, "source");
     disk->kind = xml_disk_kind(n);
     if (disk->kind == DISK_FILE || disk->kind == DISK_BLOCK) {
-        disk->path = xml_clean_attr(source, disk->kind == DISK_FILE ? "file" : "dev");
+        disk->path =
+            path_simplify(xml_clean_attr(source, disk->kind == DISK_FILE ? "file" : "dev"));
     } else if (disk->kind == DISK_VOLUME) {
         disk->pool = xml_clean_attr(source, "pool");
         disk->volume = xml_clean_attr(source, "volume");
@@ -384,7 +386,7 @@ static char *source_path(node_t n)
 {
     node_t source = xml_child(n, "source");
     char *path = xml_clean_attr(source, "file");
-    return path != NULL ? path : xml_clean_attr(source, "dev");
+    return path_simplify(path != NULL ? path : xml_clean_attr(source, "dev"));
 }
 
 int disk_xml_parse(const char *text, const char *target, struct disk_xml *ret, struct err *err)

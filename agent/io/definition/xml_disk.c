@@ -2,6 +2,7 @@
 
 #include "agent/io/definition/xml_priv.h"
 #include "proto/base/format.h"
+#include "proto/base/path.h"
 #include "proto/base/texts.h"
 
 /* The settings of <disk> describe the guest's device, and stay when the source is replaced. */
@@ -63,7 +64,7 @@ enum disk_kind xml_disk_kind(node_t n)
 static char *local_path(node_t source)
 {
     char *path = attribute(source, "file");
-    return path != NULL ? path : attribute(source, "dev");
+    return path_simplify(path != NULL ? path : attribute(source, "dev"));
 }
 
 /* The older position of <encryption> is beside <source>. */

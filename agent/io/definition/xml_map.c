@@ -1,6 +1,8 @@
 #include "agent/io/definition/xml_map.h"
 
 #include "agent/io/definition/xml_priv.h"
+#include "proto/base/path.h"
+#include "proto/base/texts.h"
 
 static void set_attribute(node_t n, const char *name, const char *value)
 {
@@ -47,14 +49,16 @@ static void map_interface(const struct xml_map *m, node_t nic)
 
 static const struct disk_layer *find_copied(const struct xml_map *m, node_t source)
 {
+    _xml_text_ file = path_simplify(xml_attr(source, "file"));
+    _xml_text_ device = path_simplify(xml_attr(source, "dev"));
     for (size_t i = 0; i < m->n_copied; i++) {
         const struct disk_layer *top = &m->copied[i];
         if (top->kind == DISK_VOLUME && xml_attr_is(source, "pool", top->pool) &&
             xml_attr_is(source, "volume", top->volume))
             return top;
-        if (top->kind == DISK_FILE && xml_attr_is(source, "file", top->path))
+        if (top->kind == DISK_FILE && text_is(file, top->path))
             return top;
-        if (top->kind == DISK_BLOCK && xml_attr_is(source, "dev", top->path))
+        if (top->kind == DISK_BLOCK && text_is(device, top->path))
             return top;
     }
     return NULL;

@@ -4,6 +4,7 @@
 
 #include "agent/io/definition/needs.h"
 #include "agent/io/definition/xml_priv.h"
+#include "proto/base/path.h"
 #include "proto/base/texts.h"
 
 static void add_file(struct vm_needs *n, const char *kind, const char *of, char *path,
@@ -14,8 +15,8 @@ static void add_file(struct vm_needs *n, const char *kind, const char *of, char 
         return;
     }
     ARRAY_PUSH(n->files, n->n_files,
-               (struct need_file){xstrdup(kind), xstrdup(of), path,
-                                  below != NULL ? xstrdup(below) : NULL});
+               (struct need_file){xstrdup(kind), xstrdup(of), path_simplify(path),
+                                  path_simplify(copy_or_null(below))});
 }
 
 /* Every host has it, or libvirt makes it for each life of a VM (".../domain-7-web1/"). */

@@ -60,6 +60,11 @@ char *file_changes_describe(const struct model_need *need, const struct model_ho
         return xasprintf("the path of disk %s is a symbolic link; the copy is a regular file at "
                          "that path, and the link and its target stay on the old host",
                          need->of);
+    if (strcmp(need->offer, NEED_CHANGE ":" CHANGE_GROWN) == 0)
+        return xasprintf("disk %s was enlarged while the VM was running, and its copy gets the old "
+                         "size, which the guest still sees; to keep the new size, run virsh "
+                         "blockresize first",
+                         need->of);
     if (strcmp(need->offer, NEED_CHANGE ":" CHANGE_PREALLOCATION) == 0)
         return xasprintf("disk %s is preallocated, but its copy may be sparse", need->of);
     if (strcmp(need->offer, NEED_CHANGE ":" CHANGE_RAW_PREALLOCATION) == 0 &&

@@ -26,11 +26,12 @@
 #define CHANGE_OVERLAY "overlay" /* only in a full copy of a running VM */
 #define CHANGE_PREALLOCATION "preallocation"
 #define CHANGE_RAW_PREALLOCATION "raw-preallocation" /* only with a QEMU that punches holes */
+#define CHANGE_GROWN "grown" /* the file is larger than the disk that the guest sees */
 #define CHANGE_NVRAM_ACCESS "nvram-access"
 
 #define FILE_CHANGES_OF_POOL_MOVE                                                                  \
-    "libvirt creates the new file for QEMU's user, without the old file's owner, group, mode, "    \
-    "ACL and preallocation"
+    "the new file is not preallocated, and gets the old file's owner, group, mode and ACL only "   \
+    "if both pools are local"
 
 /* Returns what a migration to the host changes because of this need, or NULL. The text does not
  * name the VM, so that VMs can share it. The caller frees it. */

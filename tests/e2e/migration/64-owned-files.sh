@@ -97,6 +97,7 @@ check "with the data of every disk" holds_data hv2 ../other
 check "the other base image is untouched" on hv2 "yes other | dd iflag=fullblock bs=16M count=1 status=none | cmp - base"
 check "the old files and the old logical volume are deleted" wait_until 40 on hv1 \
     "test ! -e clone; test ! -e web-seed; test ! -e ../fast/data; test ! -e /dev/$GROUP/web"
+check "which was zeroed first" cmp -n 8M "$loop1" /dev/zero
 check "the VM starts again without its base image" on hv2 "rm base; virsh -q 'destroy web; start web'"
 check "and returns" migrates web hv1
 check "with the same data" holds_data hv1 ../fast

@@ -96,22 +96,27 @@ lab exec hv1 sh -c 'mv "$0" "$0.old" && cp "$0.old" "$0"' $LOCAL/base.qcow2
 check "a replaced local base is refused before the approval" refuses_migration 15 hv1 "deleted or replaced" --copy-storage link hv2
 
 # ---- the owner that libvirt remembers
+lab exec hv2 sh -c 'mkdir /var/lib/libvirt/fast && virsh -q pool-create-as fast dir --target /var/lib/libvirt/fast' >/dev/null
 for host in hv1 hv2; do
     edit_qemu_conf $host 'remember_owner = 1'
     restart_libvirtd $host
 done
 lab exec hv1 sh -ec 'qemu-img create -q -f qcow2 "$0" 16M && chown nobody:backup "$0"' $LOCAL/lent.qcow2
 start_vm lent "$(disk_xml $LOCAL/lent.qcow2 vda)"
-if lab exec hv1 test -e /run/hostd.pid; then # a single process has all capabilities
-    check "a plan says that the owner is hidden" wait_until 10 warns "belongs to root" --copy-storage lent hv2
-    # This ends the loop that restarts skein-hostd with the capabilities of its unit.
-    lab exec hv1 sh -ec 'kill "$(cut -d " " -f 4 "/proc/$(cat /run/hostd.pid)/stat")"; rm /run/hostd.pid'
-    rm "$PEOPLE/../confined"
-    lab agent stop hv1
-    lab agent start hv1
-fi
-knows_owner() { warns "lent  hv1 -> hv2" --copy-storage lent hv2 && ! grep "belongs to root" "$WORK/shown"; }
-check "but not if skein-hostd has CAP_SYS_ADMIN" wait_until 30 knows_owner
 check "the VM migrates" migrated --copy-storage lent hv2
+check "its disk moves to another pool" migrated --storage vda=fast lent
 virsh_on hv2 destroy lent >/dev/null
-check "and its disk gets its owner back" prints nobody:backup lab exec hv2 stat -c %U:%G $LOCAL/lent.qcow2
+check "and gets its owner back" prints nobody:backup lab exec hv2 sh -c 'stat -c %U:%G /var/lib/libvirt/fast/*'
+
+# ---- a disk as QEMU sees it, and a port of the host
+lab exec hv1 sh -ec 'truncate -s 16M "$0" && qemu-io -f raw -c "write -q -P 7 15M 1M" "$0"' $LOCAL/grown.raw
+start_vm grown "$(disk_xml $LOCAL//./grown.raw vda) <serial type='dev'><source path='/dev/full'/></serial>"
+lab exec hv1 truncate -s 40M $LOCAL/grown.raw
+check "a serial port keeps its VM" refuses_migration 10 hv1 "HOST_DEVICES.*port /dev/full" --copy-storage grown hv2
+check "skein vm show names it" prints /dev/full skein_on hv1 vm show grown
+check "so does skein why" prints /dev/full skein_on hv1 why grown
+accept=(--copy-storage --accept-loss host-devices)
+check "a plan says that the file has grown" wait_until 10 warns "virsh blockresize" "${accept[@]}" grown hv2
+check "the VM migrates with that loss, that file and that spelling" migrated "${accept[@]}" grown hv2
+check "its data has arrived" lab exec hv2 qemu-io -rU -f raw -c 'read -q -P 7 15M 1M' $LOCAL/grown.raw
+check "the original is deleted" wait_until 10 lab exec hv1 test ! -e $LOCAL/grown.raw

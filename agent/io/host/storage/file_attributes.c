@@ -4,10 +4,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <linux/fs.h>
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/xattr.h>
@@ -109,6 +111,13 @@ static void read_acl(const char *path, struct account qemu, Skein__FileAttribute
     }
 }
 
+static bool is_no_cow(const char *path)
+{
+    int flags = 0;
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    return fd >= 0 && ioctl(fd, FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_NOCOW_FL) != 0;
+}
+
 Skein__FileAttributes *file_attributes_read(const char *path, struct account qemu)
 {
     struct stat st;
@@ -119,6 +128,7 @@ Skein__FileAttributes *file_attributes_read(const char *path, struct account qem
     a->group = name_of_group(st.st_gid, qemu);
     CODEC_SET(a, mode, st.st_mode & ACCESSPERMS);
     read_acl(path, qemu, a);
+    a->has_no_cow = a->no_cow = is_no_cow(path);
     return a;
 }
 

@@ -10,6 +10,7 @@
 #include "proto/base/fd.h"
 #include "proto/base/hash.h"
 #include "proto/base/installed.h"
+#include "proto/base/path.h"
 #include "proto/base/process.h"
 #include "proto/base/sorted.h"
 #include "proto/base/util.h"
@@ -50,6 +51,9 @@ static void sanitise(struct image *image)
     TERMINATE(image->data_file);
     TERMINATE(image->unsupported);
     image->hidden_holes = 0;
+    if (image->backing[0] == '/') /* not a URL */
+        path_simplify(image->backing);
+    path_simplify(image->data_file);
 }
 
 static bool run_parser(const struct request *r, struct image *ret)

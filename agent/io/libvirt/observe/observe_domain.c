@@ -9,6 +9,7 @@
 #include "agent/io/libvirt/vm/backup.h"
 #include "agent/io/libvirt/vm/definition.h"
 #include "agent/io/libvirt/vm/state.h"
+#include "planner/core/constraints/file_changes.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
 
@@ -278,7 +279,16 @@ static void check_migrations(struct observer *o)
     }
 }
 
-/* No event reports the end of a job, the deletion of a snapshot, or the return of an image. */
+static bool has_grown_disk(const Skein__VmDetail *vm)
+{
+    for (size_t i = 0; i < vm->n_needs; i++)
+        if (starts_with(vm->needs[i], NEED_CHANGE "@") && ends_with(vm->needs[i], ":" CHANGE_GROWN))
+            return true;
+    return false;
+}
+
+/* No event reports the end of a job, the deletion of a snapshot, the return of an image, or that a
+ * guest has been told of its disk's new size. */
 static bool has_blocker_to_recheck(const struct observer *o, const struct known_domain *k)
 {
     const Skein__VmDetail *vm = k->description.xml.vm;
@@ -290,7 +300,7 @@ static bool has_blocker_to_recheck(const struct observer *o, const struct known_
     return o->round - k->described_in >= RECHECK_ROUNDS &&
            (has_backup || state_is_blocked_by(vm, FIT_SNAPSHOTS) ||
             state_is_blocked_by(vm, FIT_JOB_RUNS) || open_images_have_blocker(vm) ||
-            vm->n_lost_items > 0);
+            vm->n_lost_items > 0 || has_grown_disk(vm));
 }
 
 /* The VM may have started on a mount that was not known yet. */

@@ -13,6 +13,7 @@
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/storage/disks.h"
 #include "agent/io/libvirt/storage/disks_proof.h"
+#include "agent/io/libvirt/storage/likeness.h"
 #include "agent/io/libvirt/storage/open_images.h"
 #include "agent/io/libvirt/vm/backup.h"
 #include "proto/base/clock.h"
@@ -148,10 +149,10 @@ static void expect_copy(const struct disk_state *s, const struct hv_move *move)
     copy_proof_expect(move->uuid, NULL, 0, &err); /* the list of an earlier move must not count */
 }
 
-/* Repeats the leader's checks on fresh facts. On success, *ret is the XML of the copy: libvirt
- * writes plain text unless that XML repeats the <encryption> element. */
-static int describe_copy(virDomainPtr dom, const struct disk_state *s, const struct hv_move *move,
-                         char **ret, struct err *err)
+/* Repeats the leader's checks on fresh facts, and creates the empty file. On success, *ret is the
+ * XML of the copy: libvirt writes plain text unless that XML repeats the <encryption> element. */
+static int prepare_copy(virDomainPtr dom, const struct disk_state *s, const struct hv_move *move,
+                        char **ret, struct err *err)
 {
     _cleanup_(subject_done) struct subject subject = {0};
     _cleanup_(disk_chains_done) struct disk_chains chains = {0};
@@ -165,6 +166,13 @@ static int describe_copy(virDomainPtr dom, const struct disk_state *s, const str
         return err_set(err, ERR_NOT_FOUND, "VM %s has no disk %s", move->vm, move->how.disks);
     if (disk_check_approved(&check, move->files, err) < 0 ||
         disk_check_move(&check, s->cap, NULL, 0, err) < 0)
+        return -(int)err->code;
+    subject.d.vm->state = SKEIN__VM_STATE__VM_RUNNING;
+    likeness_describe(subject.host, subject.d.vm);
+    const Skein__DiskImage *disk =
+        FIND_POINTER_BY_TEXT(subject.d.vm->disks, subject.d.vm->n_disks, target, move->how.disks);
+    if (disk != NULL && likeness_create_empty(virDomainGetConnect(dom), s->pool, s->copy,
+                                              disk->attributes, subject.host, err) < 0)
         return -(int)err->code;
     *ret = xasprintf("<disk type='file'><driver name='qemu' type='%s'/>"
                      "<source file='%s'>%s</source></disk>",
@@ -186,7 +194,7 @@ static int begin(virDomainPtr dom, const struct disk_state *s, const struct hv_m
     if (host_pool_has_path(&s->pool->xml, s->xml.path))
         return err_set(err, ERR_EXISTS, "disk %s is already in pool %s", move->how.disks,
                        move->how.pool);
-    if (libvirt_check_mirror(dom, move, err) < 0 || describe_copy(dom, s, move, &to, err) < 0)
+    if (libvirt_check_mirror(dom, move, err) < 0 || prepare_copy(dom, s, move, &to, err) < 0)
         return -(int)err->code;
     if (move->bandwidth_mib_s > 0)
         virTypedParamsAddULLong(&params, &n, &max, VIR_DOMAIN_BLOCK_COPY_BANDWIDTH,

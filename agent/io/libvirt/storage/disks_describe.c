@@ -7,6 +7,7 @@
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/host/storage/digest.h"
+#include "agent/io/host/storage/file_data.h"
 #include "agent/io/host/storage/files.h"
 #include "agent/io/host/storage/image.h"
 #include "agent/io/host/storage/mounts.h"
@@ -16,9 +17,11 @@
 #include "agent/io/libvirt/storage/snapshot_files.h"
 #include "agent/io/libvirt/storage/writers.h"
 #include "agent/io/libvirt/vm/state.h"
+#include "planner/core/constraints/file_changes.h"
 #include "proto/codec.h"
 
 #define HUNG_REMEDY "check the file server and the network path to it"
+#define BRIEF_COMMAND_MS 500 /* a working QEMU answers a query within this time */
 
 static uint64_t to_mib(uint64_t bytes)
 {
@@ -192,7 +195,7 @@ static void describe_top(const struct context *c, const struct disk_chain *chain
         set_unsupported(&disk->unsupported_in_pool_move, "<shareable/>, which other VMs may use");
 }
 
-/* The facts that can change at any time while the VM runs. */
+/* Takes the facts that can change at any time while the VM runs. */
 static void take_sizes(const struct image *image, Skein__DiskImage *disk)
 {
     if (!image->readable)
@@ -216,7 +219,7 @@ static void add_read(const struct context *c, const struct disk_layer *layer, bo
     if (!read->shared && read->path != NULL && stat(read->path, &st) == 0 && S_ISREG(st.st_mode))
         CODEC_SET(read, size_bytes, (uint64_t)st.st_size);
     if (read->has_size_bytes && !c->d->active)
-        CODEC_SET(read, allocated_mib, to_mib((uint64_t)st.st_blocks * 512));
+        CODEC_SET(read, allocated_mib, to_mib(file_data_bytes(read->path)));
     ARRAY_PUSH(disk->reads, disk->n_reads, read);
     bool comparable = read->path != NULL && !(backing && layer->kind == DISK_BLOCK);
     if (!read->shared && !comparable && layer->path != NULL && !disk->flattens)
@@ -234,8 +237,13 @@ static void describe_layers(const struct context *c, const struct disk_chain *ch
         const struct disk_layer *layer = &chain->layers[i];
         disk->incomplete |= !read_header(c->pools->mounts, layer, IMAGE_ESTIMATE, &image);
         check_data_file(c, disk, layer, &image);
-        /* On a local file system, few blocks and no holes mean compression. */
-        uint64_t zeros = is_shared(c, layer->path) ? image.hidden_holes >> 20 : 0;
+        /* Few blocks and no holes mean compression on a local file system, and hidden holes on a
+         * shared one. */
+        uint64_t zeros = 0;
+        if (is_shared(c, layer->path))
+            zeros = image.hidden_holes >> 20;
+        else
+            image.allocated = file_data_bytes(layer->path);
         if (i == 0) {
             disk->zeros_mib = zeros;
             describe_top(c, chain, &image, disk);
@@ -293,6 +301,39 @@ static void describe_logical_volume(const struct device *device, Skein__DiskImag
         disk->logical_volume = xml_clean(device->volume_path);
 }
 
+/* Returns true for a disk that Skein may copy, and whose capacity is not stored in a header. */
+static bool has_size_of_file(const Skein__DiskImage *disk)
+{
+    return !disk->shared && !disk->read_only && text_is(disk->format, "raw");
+}
+
+/* A question would wait for a migration, a backup or a monitor that hangs. */
+static bool can_ask_qemu(virDomainPtr dom)
+{
+    virDomainControlInfo control;
+    if (virDomainGetControlInfo(dom, &control, 0) < 0)
+        return false;
+    if (control.state == VIR_DOMAIN_CONTROL_OCCUPIED)
+        return control.stateTime < BRIEF_COMMAND_MS;
+    return control.state == VIR_DOMAIN_CONTROL_OK;
+}
+
+/* QEMU keeps the size that a raw file or a device had when it was opened, until virsh blockresize
+ * changes it. A live copy must have exactly that size. */
+static void describe_guest_capacity(const struct context *c, Skein__DiskImage *disk)
+{
+    virDomainBlockInfo info;
+    if (!c->d->active || !has_size_of_file(disk) || !can_ask_qemu(c->dom))
+        return;
+    if (virDomainGetBlockInfo(c->dom, disk->target, &info, 0) < 0 || info.capacity == 0)
+        return;
+    /* QEMU rounds a file's size up to whole sectors. */
+    if (disk->capacity_bytes > info.capacity)
+        xml_string_list_append_printf(&c->d->vm->needs, &c->d->vm->n_needs, "%s@%s:%s", NEED_CHANGE,
+                                      disk->target, CHANGE_GROWN);
+    CODEC_SET(disk, capacity_bytes, info.capacity);
+}
+
 static Skein__DiskImage *describe_disk(const struct context *c, const struct domain_disk *known,
                                        const struct disk_chain *chain)
 {
@@ -308,6 +349,7 @@ static Skein__DiskImage *describe_disk(const struct context *c, const struct dom
     disk->has_capacity_bytes = known->device != NULL;
     disk->capacity_bytes = known->device != NULL ? known->device->sectors * 512 : 0;
     describe_layers(c, chain, disk);
+    describe_guest_capacity(c, disk);
     describe_holes(c, chain, disk);
     describe_logical_volume(known->device, disk);
     check_next_start(c, chain, disk);
@@ -422,6 +464,9 @@ void disks_refresh(const struct host_pools *pools, Skein__VmDetail *vm)
         if (disk->path != NULL && !disk->device) {
             image_read(disk->path, disk->format,
                        IMAGE_BY_HEADER | (disk->encrypted ? IMAGE_LUKS : 0), &image);
+            image.allocated = file_data_bytes(disk->path);
+            if (vm->state != SKEIN__VM_STATE__VM_STOPPED && has_size_of_file(disk))
+                image.capacity = disk->capacity_bytes; /* see describe_guest_capacity() */
             take_sizes(&image, disk);
             /* Other hosts report the files in their pools without being asked. */
             if (vm->state != SKEIN__VM_STATE__VM_STOPPED && !leftovers_pool_of(pools, disk->path))
@@ -459,6 +504,15 @@ static uint64_t sum_local_inodes(const Skein__DiskImage *disk)
     return sum;
 }
 
+/* Nor does one report a resize, either of the file or by QEMU. */
+static uint64_t read_raw_size(const Skein__DiskImage *disk)
+{
+    struct stat st;
+    if (!has_size_of_file(disk) || disk->path == NULL || stat(disk->path, &st) < 0)
+        return 0;
+    return (uint64_t)st.st_size;
+}
+
 bool disks_outdated(const char *name, const Skein__VmDetail *vm, uint64_t *stamp)
 {
     static const char *const files[][2] = {{"/run/libvirt/qemu/", ".xml"},
@@ -474,7 +528,7 @@ bool disks_outdated(const char *name, const Skein__VmDetail *vm, uint64_t *stamp
             *stamp += (uint64_t)st.st_mtim.tv_sec * 1000000000 + (uint64_t)st.st_mtim.tv_nsec;
     }
     for (size_t i = 0; vm != NULL && vm->manager == NULL && i < vm->n_disks; i++)
-        *stamp += sum_local_inodes(vm->disks[i]);
+        *stamp += sum_local_inodes(vm->disks[i]) + read_raw_size(vm->disks[i]);
     for (size_t i = 0; vm != NULL && i < vm->n_disks; i++)
         if (vm->disks[i]->incomplete || has_lost_file(vm->disks[i]))
             return true;

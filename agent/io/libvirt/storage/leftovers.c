@@ -17,9 +17,11 @@
 #include "agent/io/libvirt/host/pool_refresh.h"
 #include "agent/io/libvirt/storage/disks.h"
 #include "agent/io/libvirt/storage/kept_disks.h"
+#include "agent/io/libvirt/storage/volume_wipe.h"
 #include "proto/base/clock.h"
 #include "proto/base/fd.h"
 #include "proto/base/log.h"
+#include "proto/base/path.h"
 #include "proto/codec.h"
 
 #define LOCK_TIMEOUT_S 3
@@ -111,12 +113,13 @@ static bool is_same_file(const struct search *s, const char *other)
            stat(s->path, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
 }
 
-/* Matches any attribute or element that consists of the path. */
+/* Matches any attribute or element that consists of the path, also with "//" in it. */
 static bool mentions(const struct search *s, const char *text)
 {
     _cleanup_(freep) char *quoted = xasprintf("'%s'", s->path);
     _cleanup_(freep) char *content = xasprintf(">%s<", s->path);
-    return text != NULL && (strstr(text, quoted) != NULL || strstr(text, content) != NULL);
+    _cleanup_(freep) char *simple = path_simplify(xstrdup(or_empty(text)));
+    return strstr(simple, quoted) != NULL || strstr(simple, content) != NULL;
 }
 
 /* A definition that cannot be read counts as a user, unless its VM has just disappeared. */
@@ -195,7 +198,7 @@ static int search_all(struct search *s, const char *except, struct err *err)
 {
     const struct host_pools *pools = s->pools;
     struct stat st;
-    if (search_domains(s, except, err) < 0)
+    if (volume_wipe_check_idle(s->path, err) < 0 || search_domains(s, except, err) < 0)
         return -(int)err->code;
     if (s->user != NULL || stat(s->path, &st) < 0)
         return 0;
@@ -231,6 +234,25 @@ int leftovers_find_vm_using_file(virConnectPtr conn, const struct host_pools *po
 
 /* ---- deleting ---- */
 
+#define BEING_ZEROED "it is being zeroed, and will then be deleted"
+
+static bool is_being_zeroed(const struct file_record *record)
+{
+    return strcmp(record->keep, BEING_ZEROED) == 0;
+}
+
+/* The record loses its seal, so that the zeros do not count as a modification. The deletion thus
+ * continues after a reboot or a standby. */
+static void note_zeroing(struct file_record *record)
+{
+    struct err ignored; /* an interrupted deletion then leaves a listed leftover */
+    record->version[0] = '\0';
+    record->obsolete = true;
+    record->in_progress = false;
+    snprintf(record->keep, sizeof record->keep, BEING_ZEROED);
+    file_record_put(record, &ignored);
+}
+
 int leftovers_delete_volume(virConnectPtr conn, const struct host_pool *pool, const char *path,
                             struct err *err)
 {
@@ -240,6 +262,12 @@ int leftovers_delete_volume(virConnectPtr conn, const struct host_pool *pool, co
         return libvirt_error(err, "cannot find pool %s", pool->xml.name);
     if (pool_find_volume(p, strrchr(path, '/') + 1, &volume, err) < 0)
         return -(int)err->code;
+    if (volume != NULL && text_is(pool->xml.type, "logical")) {
+        struct file_record record;
+        if (file_record_get(path, &record))
+            note_zeroing(&record);
+        return volume_wipe_and_delete(volume, path, err);
+    }
     if (volume != NULL ? virStorageVolDelete(volume, 0) < 0 : access(path, F_OK) == 0)
         return libvirt_error(err, "cannot delete %s", path);
     return 0;
@@ -250,6 +278,8 @@ static const char *reason_to_keep(const struct host_pools *pools, const struct f
 {
     struct image image;
     struct stat st;
+    if (is_being_zeroed(record))
+        return NULL;
     if (record->keep[0] != '\0')
         return record->keep;
     if (record->kind == FILE_KIND_DISK_COPY)
@@ -284,6 +314,8 @@ int leftovers_delete_unused(virConnectPtr conn, const struct host_pools *pools,
         return -(int)err->code;
     if (user != NULL)
         return err_set(err, ERR_CONFLICT, "%s: the file is in use by %s", path, user);
+    if (text_is(pool->xml.type, "logical")) /* the caller stores this copy of the record again */
+        note_zeroing(record);
     return leftovers_delete_volume(conn, pool, path, err);
 }
 
@@ -385,6 +417,11 @@ static void update_record(const struct observation *o, struct file_record *r, bo
         file_record_forget(r->path);
         return;
     }
+    if (is_being_zeroed(r)) {
+        if (retry)
+            leftovers_remove(o->conn, o->pools, r, &err);
+        return;
+    }
     bool awaited = age < START_GRACE && !r->obsolete && r->kind != FILE_KIND_OLD_DISK;
     if (r->version[0] == '\0' && (r->kind == FILE_KIND_BACKING || (!active && !awaited))) {
         file_record_seal(r);
@@ -422,7 +459,8 @@ static void report_leftover(const struct observation *o, const struct file_recor
     uint64_t bytes = 0;
     enum file_state state = file_record_state(r, &bytes);
     const Skein__VmDetail *owner = find_owner(o, r);
-    if (state == FILE_GONE || r->version[0] == '\0' || files->n_leftovers >= FILES_REPORTED ||
+    bool is_in_transfer = r->version[0] == '\0' && !is_being_zeroed(r);
+    if (state == FILE_GONE || is_in_transfer || files->n_leftovers >= FILES_REPORTED ||
         (owner != NULL && !r->obsolete) || !codec_text_ok(r->path, CODEC_TEXT_MAX) ||
         (r->kind == FILE_KIND_BACKING && find_disk_user(o, r->path, NULL) != NULL))
         return;

@@ -2,9 +2,12 @@
 
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include "agent/io/definition/xml_disk.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/storage/mounts.h"
+#include "agent/io/libvirt/host/pool_refresh.h"
 #include "agent/io/libvirt/vm/inherited.h"
 #include "planner/core/constraints/file_changes.h"
 #include "proto/base/fd.h"
@@ -213,7 +216,9 @@ char *likeness_permissions_xml(const Skein__FileAttributes *a, const Skein__Host
      * attributes. */
     if (is_static && (a == NULL || a->is_lent))
         p.owner = qemu;
-    return format_permissions(p);
+    _cleanup_(freep) char *permissions = format_permissions(p);
+    /* libvirt ignores <nocow/> on a file system that always writes in place. */
+    return xasprintf("%s%s", permissions, a != NULL && a->no_cow ? "<nocow/>" : "");
 }
 
 int likeness_complete(const char *path, const Skein__FileAttributes *a,
@@ -223,6 +228,29 @@ int likeness_complete(const char *path, const Skein__FileAttributes *a,
     if (a == NULL || !file_attributes_can_set_acl(directory)) /* the plan has said so */
         return 0;
     return file_attributes_set_acl(path, a, inherited_read_qemu_account(here), err);
+}
+
+int likeness_create_empty(virConnectPtr conn, const struct host_pool *pool, const char *path,
+                          const Skein__FileAttributes *a, const Skein__HostCapability *here,
+                          struct err *err)
+{
+    _cleanup_pool_ virStoragePoolPtr handle = NULL;
+    if (a == NULL || pool->shared) /* a file server may not let root choose the owner */
+        return 0;
+    if (access(path, F_OK) ==
+        0) /* from an earlier attempt; libvirt refuses it unless it is empty */
+        return 0;
+    if (pool_open_for_creation(conn, pool->xml.name, path, &handle, err) < 0)
+        return -(int)err->code;
+    _cleanup_(freep) char *name = disk_xml_escape(strrchr(path, '/') + 1);
+    _cleanup_(freep) char *permissions = likeness_permissions_xml(a, here);
+    _cleanup_(freep) char *xml = xasprintf("<volume><name>%s</name><capacity>0</capacity>"
+                                           "<target><format type='raw'/>%s</target></volume>",
+                                           name, permissions);
+    _cleanup_volume_ virStorageVolPtr volume = virStorageVolCreateXML(handle, xml, 0);
+    if (volume == NULL)
+        return libvirt_error(err, "cannot create %s", path);
+    return likeness_complete(path, a, here, err);
 }
 
 int likeness_remote_permissions_xml(const char *path, virConnectPtr here, virConnectPtr there,

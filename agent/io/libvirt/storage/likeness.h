@@ -1,5 +1,5 @@
-/* likeness.h - makes the files that Skein creates match their originals in owner, group, mode, ACL
- * and preallocation, and reports what would differ (planner/core/constraints/file_changes.h).
+/* likeness.h - makes the files that Skein creates match their originals in owner, group, mode, ACL,
+ * preallocation and nocow, and reports what would differ (planner/core/constraints/file_changes.h).
  *
  * A destination creates the copies of disks itself, so it can map names and set ACLs. The source
  * creates UEFI variables and saved memory through the destination's libvirt, which takes numbers
@@ -16,11 +16,18 @@ void likeness_offer(const struct host_pools *pools, Skein__HostCapability *cap);
  */
 void likeness_describe(const Skein__HostCapability *home, Skein__VmDetail *vm);
 
-/* Returns the <permissions> element for a copy on this host. The caller frees it. */
+/* Returns <permissions> and <nocow/> for the <target> of a copy on this host. The caller frees it.
+ */
 char *likeness_permissions_xml(const Skein__FileAttributes *a, const Skein__HostCapability *here);
 /* Completes a copy that was created with those permissions. */
 int likeness_complete(const char *path, const Skein__FileAttributes *a,
                       const Skein__HostCapability *here, struct err *err);
+
+/* Prepares the copy of a pool move. libvirt fills an empty file and keeps its attributes, but gives
+ * a file that it creates to QEMU. Does nothing without attributes, or in a shared pool. */
+int likeness_create_empty(virConnectPtr conn, const struct host_pool *pool, const char *path,
+                          const Skein__FileAttributes *a, const Skein__HostCapability *here,
+                          struct err *err);
 
 /* Sets *ret to the <permissions> element for a copy of a local file on the host of `there`. */
 int likeness_remote_permissions_xml(const char *path, virConnectPtr here, virConnectPtr there,

@@ -5,6 +5,7 @@
 
 #include "agent/core/storage/disk_check.h"
 #include "agent/io/definition/xml_priv.h"
+#include "agent/io/host/storage/file_data.h"
 #include "agent/io/host/storage/image.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "proto/base/texts.h"
@@ -52,7 +53,7 @@ static void add_file(Skein__VmDetail *vm, const char *path)
     file->target = xstrdup(TARGET);
     file->path = xml_clean(path);
     file->format = xstrdup("raw");
-    CODEC_SET(file, allocated_mib, ((uint64_t)st.st_blocks * 512 + 0xfffff) >> 20);
+    CODEC_SET(file, allocated_mib, (file_data_bytes(path) + 0xfffff) >> 20);
     if (!S_ISREG(st.st_mode))
         file->unsupported = xstrdup("a snapshot that is not in a regular file");
     ARRAY_PUSH(vm->snapshot_files, vm->n_snapshot_files, file);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "agent/io/host/storage/file_attributes.h"
+#include "agent/io/libvirt/storage/likeness.h"
 #include "planner/core/constraints/file_changes.h"
 #include "proto/base/fd.h"
 
@@ -98,11 +99,23 @@ static void a_plan_names_each_change(void **state _unused_)
     assert_null(file_changes_describe(&overlay, &host, MIGRATE_STORAGE_INCREMENTAL));
 }
 
+static void a_copy_is_created_with_nocow_like_its_original(void **state _unused_)
+{
+    const Skein__HostCapability here = SKEIN__HOST_CAPABILITY__INIT;
+    Skein__FileAttributes a = SKEIN__FILE_ATTRIBUTES__INIT;
+    _cleanup_(freep) char *plain = likeness_permissions_xml(&a, &here);
+    assert_null(strstr(plain, "<nocow/>"));
+    CODEC_SET(&a, no_cow, true);
+    _cleanup_(freep) char *in_place = likeness_permissions_xml(&a, &here);
+    assert_non_null(strstr(in_place, "<nocow/>"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_are_mapped_without_widening_access),
         cmocka_unit_test(an_acl_is_copied_and_an_inherited_one_is_removed),
+        cmocka_unit_test(a_copy_is_created_with_nocow_like_its_original),
         cmocka_unit_test(a_plan_names_each_change),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
