@@ -11,21 +11,6 @@ int claim_check(struct claim claim, struct err *err)
                    plan_state_name(claim.holder->state));
 }
 
-struct claim exclusion_find_lock(const struct state *st, const struct plan_body *body)
-{
-    if (work_of(body)->never_waits)
-        return (struct claim){0};
-    FOR_EACH_PLAN (other, st) {
-        if (!plan_state_running(other->state))
-            continue;
-        for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++)
-            if (plan_body_next_of_subject(other->body, m, NULL) != NULL &&
-                !start_request_may_await_power_action(body, m))
-                return (struct claim){other, m};
-    }
-    return (struct claim){0};
-}
-
 struct claim exclusion_find_permit(const struct state *st, const struct plan *p,
                                    const struct plan_move *move)
 {

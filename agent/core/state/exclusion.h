@@ -17,8 +17,6 @@ struct claim {
 /* Returns 0 if there is no claim, or else ERR_CONFLICT with the subject and the holder. */
 int claim_check(struct claim claim, struct err *err);
 
-/* Finds a running plan that names a subject of a plan that has not started. */
-struct claim exclusion_find_lock(const struct state *st, const struct plan_body *body);
 /* Finds another plan that has a permit for the subject of this action of p. */
 struct claim exclusion_find_permit(const struct state *st, const struct plan *p,
                                    const struct plan_move *move);

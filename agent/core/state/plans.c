@@ -2,6 +2,7 @@
 #include "agent/core/orders/spread_request.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/state/exclusion.h"
+#include "agent/core/state/old_rules.h"
 #include "agent/core/state/state_priv.h"
 
 void state_set(struct state *st, struct plan *p, Skein__PlanState to, const char *reason)
@@ -11,13 +12,6 @@ void state_set(struct state *st, struct plan *p, Skein__PlanState to, const char
     p->changed_at = st->last.at;
     replace_copy(&p->reason, or_empty(reason));
     st->last.to = to;
-}
-
-static int check_vms_free(const struct state *st, const struct plan *p, struct err *err)
-{
-    if (st->last.with_claims)
-        return 0; /* each permit is checked instead */
-    return claim_check(exclusion_find_lock(st, p->body), err);
 }
 
 static int check_put(const struct state *st, const Skein__PlanPut *put, struct err *err)
@@ -219,7 +213,7 @@ int state_apply_put(struct state *st, const Skein__PlanPut *put, struct err *err
 {
     _cleanup_(plan_freep) struct plan *p = NULL;
     if (check_put(st, put, err) < 0 || plan_new(put, &p, err) < 0 ||
-        check_vms_free(st, p, err) < 0 || attach_request(st, p, err) < 0 ||
+        old_rules_check_lock(st, p->body, err) < 0 || attach_request(st, p, err) < 0 ||
         approve_recovery(st, p, err) < 0 || approve_way_back(st, p, err) < 0)
         return -(int)err->code;
     p->changed_at = st->last.at;
@@ -256,7 +250,7 @@ static int check_change(const struct state *st, const struct plan *p, Skein__Pla
         if (state_judge(st, p, st->last.at, err) < 0 ||
             state_gate_when(st, p, st->last.at, err) < 0)
             return -(int)err->code;
-        return check_vms_free(st, p, err);
+        return old_rules_check_lock(st, p->body, err);
     case SKEIN__PLAN_STATE__PLAN_EXPIRED:
         if (p->state == SKEIN__PLAN_STATE__PLAN_APPROVED
                 ? state_judge(st, p, st->last.at, &closed) == 0

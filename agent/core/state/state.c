@@ -1,6 +1,7 @@
 #include "agent/core/state/records_0_7.h"
 #include "agent/core/state/state_priv.h"
 
+#include "agent/core/state/old_rules.h"
 #include "proto/fence.pb-c.h"
 
 /* A state without voters is a test's: it has the whole log. */
@@ -320,7 +321,6 @@ int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uin
                 struct err *err)
 {
     bool had_large_tables = st->has_large_tables;
-    bool has_all_marks = st->version >= CLUSTER_VERSION_0_8;
     int rc;
     /* A new voter replays the log, and must apply each entry by the version at that place. */
     st->announced_version = CLUSTER_VERSION_0_7;
@@ -335,12 +335,8 @@ int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uin
     else {
         st->term = term;
         st->last.at = (msec)entry->at_ms;
-        st->last.with_ha_rules = has_all_marks || entry->with_ha_rules;
-        st->last.with_disks = has_all_marks || entry->with_disks;
-        st->last.with_claims = has_all_marks || entry->with_claims;
-        st->last.with_reserves = has_all_marks || entry->with_reserves;
+        old_rules_select(st, entry);
         state_expire_backup_upload(st);
-        st->has_large_tables = had_large_tables || entry->with_large_tables;
         rc = apply(st, entry, err);
     }
     if (rc < 0) {
@@ -351,10 +347,7 @@ int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uin
     }
     if (entry->has_speed_milli)
         st->speed_milli = entry->speed_milli;
-    if (entry->with_stopped_vms && !st->records_stopped_vms) {
-        state_0_7_inherit_stopped_vms(st); /* from here on, all voters have the same records */
-        st->records_stopped_vms = true;
-    }
+    old_rules_accept(st, entry);
     state_note_change(st);
     retain(st);
     return 0;

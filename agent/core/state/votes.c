@@ -369,9 +369,8 @@ static int check_vote(const struct state *st, const struct plan *p, const struct
         (gate_ordered_by(v, &facts, p->body) ||
          (p->put->request != NULL && strcmp(p->put->author, v->person) == 0)))
         return err_set(err, ERR_DENIED,
-                       "plan %s: %s cannot approve it, because a voter had an old or unknown "
-                       "version when the plan was made; start or upgrade that voter (see skein "
-                       "status), then cancel the plan and request it again",
+                       "plan %s: %s cannot approve it, because it was made before the upgrade; "
+                       "cancel the plan and request it again",
                        p->body->id, v->person);
     if (v->verb == GATE_APPROVE && !alone && gate_ordered_by(v, &facts, p->body))
         return err_set(err, ERR_DENIED,

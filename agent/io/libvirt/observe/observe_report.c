@@ -110,7 +110,6 @@ const char *observer_find_hung_pool(const struct observer *o, const struct known
     return NULL;
 }
 
-/* These blockers use old codes, because an older leader takes an unknown code as permanent. */
 static void add_temporary_blocker(const struct observer *o, const struct known_domain *k,
                                   Skein__VmDetail *vm)
 {
