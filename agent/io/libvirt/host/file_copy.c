@@ -15,6 +15,11 @@
 #define HOLE_RECEIVED (-3)           /* from virStreamRecvFlags() */
 #define BURST_NS INT64_C(100000000)  /* a limited copy may catch up on this much idle time */
 
+/* libvirt refreshes the pool after each upload, which opens every volume of a volume group and
+ * fails if one is being removed. An upload to a logical volume therefore spans several windows, all
+ * of which the destination's libvirt may have to queue. */
+#define VOLUME_UPLOAD_BYTES ((uint64_t)8 * FILE_WINDOW_BYTES)
+
 /* ---- progress and bandwidth; all in struct libvirt_move ---- */
 
 void file_copy_expect(const struct file_copy *c, uint64_t bytes)
@@ -198,21 +203,16 @@ static int send_data(const struct file_copy *c, virStreamPtr stream,
     return 0;
 }
 
-static int send_window(const struct file_copy *c, const struct original *o, const char *to,
-                       struct err *err)
+static int send_window(const struct file_copy *c, virStreamPtr stream, const struct file_window *w,
+                       const char *to, struct err *err)
 {
-    const struct file_window *w = &o->window;
-    _cleanup_(stream_abort) virStreamPtr stream = NULL;
-    const struct host_file_range range = {w->offset, w->length, o->is_sparse};
-    if (host_file_open_for_writing(c->there, to, range, &stream, err) < 0)
-        return -(int)err->code;
     for (const struct file_extent *e = w->extents; e < w->extents + w->n_extents; e++) {
         if (e->data != NULL && send_data(c, stream, e, to, err) < 0)
             return -(int)err->code;
         if (e->data == NULL && virStreamSendHole(stream, (long long)e->length, 0) < 0)
             return libvirt_error(err, "cannot write %s", to);
     }
-    return stream_finish(&stream, to, err);
+    return 0;
 }
 
 /* Returns 1 if the destination's file has the contents of the window, and 0 if not. */
@@ -246,11 +246,24 @@ static int compare_window(const struct file_copy *c, const struct original *o, c
 static int copy_windows(const struct file_copy *c, struct original *o, const char *to,
                         struct err *err)
 {
+    const struct file_window *w = &o->window;
+    _cleanup_(stream_abort) virStreamPtr stream = NULL;
+    struct host_file_range upload = {0};
     for (;;) {
         int more = read_next_window(o, err);
         if (more <= 0)
             return more;
-        if (send_window(c, o, to, err) < 0)
+        if (stream == NULL) {
+            upload = (struct host_file_range){w->offset, w->length, o->is_sparse};
+            if (o->here != NULL)
+                upload.length = MIN(o->size - w->offset, VOLUME_UPLOAD_BYTES);
+            if (host_file_open_for_writing(c->there, to, upload, &stream, err) < 0)
+                return -(int)err->code;
+        }
+        if (send_window(c, stream, w, to, err) < 0)
+            return -(int)err->code;
+        bool is_complete = w->offset + w->length == upload.offset + upload.length;
+        if (is_complete && stream_finish(&stream, to, err) < 0)
             return -(int)err->code;
     }
 }
