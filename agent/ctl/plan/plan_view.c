@@ -29,17 +29,21 @@ char *plan_describe_file_transfers(const json_t *action)
     const json_t *files = json_object_get(action, "files");
     int64_t mib = 0;
     _cleanup_(buf_done) struct buf deleted = {0};
+    _cleanup_(buf_done) struct buf spare = {0};
     JSON_EACH (file, files) {
         mib = sat_add(mib, MAX(number_at(file, "mib"), 0));
+        if (json_path_is_true(file, "if_missing"))
+            buf_addf(&spare, "; copies %s if needed", text_or(file, "path", "?"));
         if (json_path_is_true(file, "deleted"))
             buf_addf(&deleted, "%s%s", deleted.len > 0 ? ", " : "", text_or(file, "path", "?"));
     }
     if (json_array_size(files) == 0)
         return xstrdup("");
     bool is_incremental = json_path_equals(action, "parameters.copy_storage", "incremental");
-    return xasprintf("copies %s%s of disk data, then deletes %s on %s",
+    return xasprintf("copies %s%s of disk data, then deletes %s on %s%s",
                      is_incremental ? "up to " : "", MIB_TEXT(mib),
-                     deleted.len > 0 ? deleted.data : "no file", text_or(action, "from", "?"));
+                     deleted.len > 0 ? deleted.data : "no file", text_or(action, "from", "?"),
+                     or_empty(spare.data));
 }
 
 static void add_progress(struct buf *b, const json_t *progress)

@@ -76,8 +76,15 @@ static void put_files(json_t *o, const struct model *m, const struct planner_act
         (a->type == PLAN_MIGRATE && inventory_has(a->how.accepted, ITEM_DESTINATION_FILES));
     for (int i = 0; i < vm->n_files; i++) {
         const struct model_file *file = &vm->files[i];
-        if (!copies_file(m, a, file))
+        if (!copies_file(m, a, file)) {
+            /* The destination may lose a read-only file before the action starts. */
+            if (a->type == PLAN_MIGRATE && a->how.storage != MIGRATE_STORAGE_NONE)
+                append(json_put_array(o, "files"),
+                       json_pack("{s:o, s:o, s:i, s:b, s:b}", "disk", words(file->disk), "path",
+                                 words(file->path), "mib", 0, "deleted", false, "if_missing",
+                                 true));
             continue;
+        }
         append(json_put_array(o, "files"),
                json_pack("{s:o, s:o, s:I, s:b}", "disk", words(file->disk), "path",
                          words(file->path), "mib", (json_int_t)file->mib, "deleted",

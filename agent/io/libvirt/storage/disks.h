@@ -45,9 +45,6 @@ int disks_leaving(struct subject *s, const struct hv_move *move, struct err *err
 /* On the source: records one such file. `keep` and `copy` are described in file_records.h. */
 int disks_record_original(const struct hv_move *move, const char *path, enum file_kind kind,
                           const char *keep, const char *copy, struct err *err);
-/* On the source: returns why the plan forbids deleting this original, or "". */
-const char *disks_find_reason_in_plan(const struct subject *s, const struct hv_move *move,
-                                      const char *path);
 /* On the source: adds the migration parameters with which QEMU keeps raw images sparse. */
 int disks_add_sparse_params(const struct subject *s, const struct hv_move *move,
                             virTypedParameterPtr *params, int *n, int *max, struct err *err);

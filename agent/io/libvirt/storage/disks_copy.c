@@ -94,8 +94,9 @@ int disks_record_original(const struct hv_move *move, const char *path, enum fil
     return file_record_put(&record, err);
 }
 
-const char *disks_find_reason_in_plan(const struct subject *s, const struct hv_move *move,
-                                      const char *path)
+/* Returns why the plan forbids deleting this original, or "". */
+static const char *find_reason_in_plan(const struct subject *s, const struct hv_move *move,
+                                       const char *path)
 {
     /* These files stay anyway, and without a reason the VM may replace them when it returns. */
     if (inventory_has(move->how.accepted, ITEM_DESTINATION_FILES) ||
@@ -126,7 +127,7 @@ static int record_disk(const struct subject *s, const Skein__DiskImage *disk,
             return -(int)err->code;
     const char *path = disk->device ? disk->logical_volume : disk->path;
     if (keep[0] == '\0' && path != NULL)
-        keep = disks_find_reason_in_plan(s, move, path);
+        keep = find_reason_in_plan(s, move, path);
     return disks_record_original(move, path, FILE_KIND_OLD_DISK, keep, copy, err);
 }
 

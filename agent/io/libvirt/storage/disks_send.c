@@ -158,7 +158,8 @@ static int send_read_only_file(const struct file_copy *c, const Skein__DiskLayer
     return file_copy_fill(c, layer->path, layer->path, err) < 0 ? -(int)err->code : 1;
 }
 
-/* The source keeps a read-only file if another VM uses it, or if the VM changes sites. */
+/* The source keeps a read-only file if another VM uses it, if the VM changes sites, or if the plan
+ * has not announced its deletion. */
 static int record_sent_file(virDomainPtr dom, const struct subject *s,
                             const Skein__DiskLayer *layer, const struct hv_move *move,
                             struct err *err)
@@ -166,13 +167,14 @@ static int record_sent_file(virDomainPtr dom, const struct subject *s,
     _cleanup_(freep) char *user = NULL;
     if (!disk_read_only_file_may_be_deleted(layer) || move->how.between_sites)
         return 0;
+    if (!approved_files_may_delete(move->files, layer->path))
+        return 0;
     if (leftovers_find_vm_using_file(virDomainGetConnect(dom), &s->pools, layer->path, move->uuid,
                                      &user, err) < 0)
         return -(int)err->code;
     if (user != NULL)
         return 0;
-    return disks_record_original(move, layer->path, FILE_KIND_OLD_DISK,
-                                 disks_find_reason_in_plan(s, move, layer->path), layer->path, err);
+    return disks_record_original(move, layer->path, FILE_KIND_OLD_DISK, "", layer->path, err);
 }
 
 static int send_one(const struct file_copy *c, virDomainPtr dom, const struct subject *s,

@@ -166,7 +166,7 @@ static inline void hv_look(const struct world *w, const struct dom *d, struct hv
     r->seen = (struct hv_seen){
         .present = d->present, .state = d->state, .persistent = d->persistent, .job = d->job};
     r->seen.transfer_pending = w->transfer.pending;
-    r->seen.awaits_proof = w->proof.is_awaited;
+    r->seen.awaits_proof = w->proof.is_awaited && d == &w->doms[0][1];
     if (d->state == SKEIN__VM_STATE__VM_RUNNING && w->running_reason != NULL)
         snprintf(r->seen.reason, sizeof r->seen.reason, "%s", w->running_reason);
     if (d->backup)
@@ -372,7 +372,7 @@ static inline void hv_evaluate(struct world *w, struct host *h, const struct hv_
                                            .remaining_mib = w->vm_mib / 2,
                                            .transferred_mib = (uint64_t)w->now / 1000};
         r->progress.tls_records = w->tls_records;
-        if (w->proof.is_awaited)
+        if (w->proof.is_awaited && vm == 1)
             r->progress.copy_stage = SKEIN__COPY_STAGE__COPY_WRITING;
         if (w->advances_until != 0) {
             r->progress.running = true;
