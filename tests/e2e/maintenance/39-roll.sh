@@ -91,7 +91,8 @@ check "all else is as before" eval 'wait_until 20 states "[\"$lost offline\"]" &
 check "an operator cancels it" skein roll cancel $(as operator)
 sim power "$lost" on
 check "the host that failed takes no VMs when it is back" wait_until 30 states "[\"$lost draining\"]"
-check "until it is restored" eval 'skein restore --no-return "$lost" $(as operator) && wait_until 10 states "[]"'
+check "its restore is refused" prints "may still be running" exits 1 skein restore --no-return "$lost" $(as operator)
+check "unless it is forced" eval 'skein restore --force --no-return "$lost" $(as operator) && wait_until 10 states "[]"'
 
 # ---- a host that is told to shut down
 runs_on() { world | jq --arg h "$1" '[.guests[] | select(.host == $h)] | length'; }

@@ -189,7 +189,7 @@ def rolling_update(cluster: Cluster) -> None:
     def cancel() -> None:
         cluster.insist("roll cancel --yes")
         for name in names:
-            cluster.insist(f"restore --yes {name}")
+            cluster.insist(f"restore --force --yes {name}")
 
     cluster.run(f"roll start --yes --program {cluster.pick(['update', 'reboot'])} {' '.join(names)}")
     cluster.begin(Kind.STOP, "roll", names, cancel)
