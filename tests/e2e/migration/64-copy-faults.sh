@@ -102,7 +102,7 @@ try_draw() {
     on $destination "$(declare -p vm phase fault format directory cut MIB; declare -f interfere); interfere" &
     skein_on hv1 plan approve "$(plan)" --yes $(as approver) >/dev/null
     wait $! && reached=true || reached=false
-    check "$draw: the phase is reached" $reached
+    check "$draw: the phase is reached" "$reached"
     wait_until 120 plan_ended "$(plan)" hv1
     skein_on hv1 plan show "$(plan)" | grep "^now" || true
     home=hv1

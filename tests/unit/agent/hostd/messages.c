@@ -94,6 +94,7 @@ static struct hv_job full_job(unsigned number)
                                   .arrived = true,
                                   .copy_stage = SKEIN__COPY_STAGE__COPY_WRITTEN,
                                   .synchronous_writes = true,
+                                  .loses_writes = true,
                                   .bandwidth_mib_s = 11,
                                   .first_downtime_ms = 12,
                                   .timeout_ms = 13,
