@@ -6,6 +6,7 @@
 
 #include "agent/io/libvirt/observe/observer.h"
 #include "agent/io/libvirt/storage/open_images.h"
+#include "agent/io/libvirt/vm/autostart.h"
 #include "agent/io/libvirt/vm/backup.h"
 #include "agent/io/libvirt/vm/definition.h"
 #include "agent/io/libvirt/vm/state.h"
@@ -40,6 +41,7 @@ struct domain_work {
     bool is_running, is_leaving;
     bool runs_undisturbed; /* the domain is running, and is not being migrated */
     bool may_measure_dirty_rate;
+    bool is_stopped_by_policy;
 
     struct hv_seen seen;
     struct description description;
@@ -47,6 +49,18 @@ struct domain_work {
 };
 
 /* ---- in the query's thread ---- */
+
+/* A failure leaves the description valid, and the next description tries again. */
+static void follow_autostart(virDomainPtr dom, const char *xml, const struct domain_work *w)
+{
+    struct err err = {0};
+    if (w->is_stopped_by_policy)
+        autostart_suspend(dom, &err);
+    else if (w->is_running)
+        autostart_resume(dom, xml, &err);
+    if (err.code != ERR_OK)
+        log_warn("%s", err.msg);
+}
 
 static int describe(const struct libvirt_call *call, virDomainPtr dom, struct domain_work *w,
                     struct err *err)
@@ -67,8 +81,10 @@ static int describe(const struct libvirt_call *call, virDomainPtr dom, struct do
     libvirt_describe(dom, text, w->facts->capability, pools, xml);
     if (xml->vm->manager != NULL)
         return 0;
-    if (!pools->far)
+    if (!pools->far) {
+        follow_autostart(dom, text, w);
         libvirt_digest_definition(dom, text, xml->vm);
+    }
     if (xml->active)
         state_describe_job(dom, xml->vm);
     backup_abort_conflicting_migration(call->lv, call->conn, xml->vm);
@@ -242,6 +258,7 @@ static void ask(struct observer *o, struct known_domain *k, enum domain_query ki
     w->measured = k->measured;
     w->is_running = k->state == VIR_DOMAIN_RUNNING;
     w->is_leaving = k->is_leaving;
+    w->is_stopped_by_policy = k->state == VIR_DOMAIN_SHUTOFF && clock_mono() < k->policy_stop_until;
     w->runs_undisturbed = w->is_running && !w->is_leaving;
     w->may_measure_dirty_rate =
         w->runs_undisturbed && k->description.may_sample_pages && has_dirty_rate_turn(o, k);
