@@ -359,12 +359,25 @@ static bool has_left_running(const Skein__VmRecord *vm, const char *host, const 
     return vm->n_holders == 1 && text_is(vm->host, host) && ha_vm_runs_on_its_host(vm);
 }
 
+static bool is_transient(const Skein__VmRecord *vm)
+{
+    _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
+    struct err ignored;
+    if (vm->definition == NULL ||
+        host_signed_peek(vm->definition, &skein__vm_definition__descriptor, &m, &ignored) < 0)
+        return text_is(vm->obstacle, HA_OBSTACLE_TRANSIENT);
+    const Skein__VmDetail *detail = ((const Skein__VmDefinition *)m)->vm;
+    return detail != NULL && detail->has_persistent && !detail->persistent;
+}
+
 static bool may_exist_elsewhere(const Skein__VmRecord *vm, const Skein__VmReport *r)
 {
     /* Another manager accounts for its own VMs, and whole.h for those of a backup. */
     if (text_is(vm->obstacle, HA_OBSTACLE_MANAGED) || vm->unverified)
         return false;
-    return r->unexplained && vm->desired->target != DESIRED(OFF);
+    if (!r->unexplained || vm->desired->target == DESIRED(OFF))
+        return false;
+    return !is_transient(vm); /* such a VM disappears whenever it ends */
 }
 
 /* The VM's own host no longer has it. Returns true unless the VM has been deleted. */
