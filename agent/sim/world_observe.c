@@ -124,7 +124,7 @@ static Skein__HostCapability *observe_capability(const struct host *h)
                    xasprintf(POOL_FAULT_PREFIX "%s/" UNMOUNTED_FAULT, c->storage[i]->name));
         c->storage[i]->has_free_mib = c->storage[i]->has_total_mib = 0;
     }
-    CODEC_SET(c, boot, h->n_boots + 1);
+    CODEC_SET(c, boot, h->n_boots);
     take_pages(h, c);
     observe_cooling(h, c);
     return c;

@@ -292,8 +292,9 @@ Skein__HostDetail *step_own_detail(const struct step *s, const Skein__HostDetail
     Skein__HostDetail *detail = (Skein__HostDetail *)codec_copy(&vms.base);
     detail->summary = (Skein__HostSummary *)lay_over(observed->summary, own->summary);
     detail->capability = (Skein__HostCapability *)lay_over(observed->capability, own->capability);
-    if (observed->capability != NULL && observed->capability->has_boot) /* a simulated host */
-        detail->capability->boot = observed->capability->boot;
+    /* A simulated host boots without the machine on which its agent runs. */
+    if (observed->capability != NULL && observed->capability->has_boot)
+        CODEC_SET(detail->capability, boot, s->conf->boot + observed->capability->boot);
     enable_bmc_driver(detail->capability, s->conf->host);
     uint64_t own_use_mib = observed->summary != NULL ? observed->summary->memory_reserved_mib : 0;
     /* A manager has its own accounting of what its hosts need for themselves. */
