@@ -38,6 +38,18 @@ static void put_precedence(const struct api_context *c, const Skein__DesiredStat
     json_object_set_new(o, "overrides", policies);
 }
 
+/* `start` is what the policies have announced for the VM, or NULL. */
+static void put_start(const struct api_context *c, const Skein__DesiredState *desired,
+                      const json_t *start, json_t *o)
+{
+    bool is_announced = start != NULL && desired_get_policy(desired) != NULL;
+    msec at = json_integer_at_path(start, "at");
+    if (state_stop_has_ended(c->state, desired) || (is_announced && at == 0))
+        json_object_set_new(o, "is_due", json_true());
+    else if (is_announced)
+        put_time(o, "starts_at", at);
+}
+
 void api_put_desired(const struct api_context *c, const struct api_schedules *schedules,
                      const Skein__VmRecord *vm, json_t *o)
 {
@@ -54,11 +66,8 @@ void api_put_desired(const struct api_context *c, const struct api_schedules *sc
     if (should_run) {
         put_precedence(c, &desired, shown);
         put_time(shown, "stops_at", json_integer_at_path(stop, "at"));
-    } else if (state_stop_has_ended(c->state, &desired)) {
-        json_object_set_new(shown, "is_due", json_true());
-    } else if (desired_get_policy(&desired) != NULL) {
-        put_time(shown, "starts_at",
-                 json_integer_at_path(json_object_get(schedules->starts, vm->uuid), "at"));
+    } else {
+        put_start(c, &desired, json_object_get(schedules->starts, vm->uuid), shown);
     }
     json_object_set_new(o, "desired", shown);
 }

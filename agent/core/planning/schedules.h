@@ -5,7 +5,7 @@
 #include "agent/core/planning/planning.h"
 
 /* Returns a new object {UUID: {"policy", "at"}} with the earliest stop or start of each VM. "at" is
- * in milliseconds of the world's clock, and is 0 if a policy asks for the VM's shutdown now. */
+ * in milliseconds of the world's clock, and is 0 if a policy already asks for it. */
 json_t *schedules_list(const struct planning *planning, bool starts);
 
 /* Keeps an optimising policy from copying the disks of a VM that is about to stop. */

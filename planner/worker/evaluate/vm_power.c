@@ -120,6 +120,8 @@ void vm_power_announce(void *wishes, int v, msec at)
         return;
     if (vm->state != VM_RUNNING && !text_is(vm->stopped_by, policy))
         return;
+    if (vm->state == VM_STOPPED && needs_action(w->e, v)) /* its start is overdue */
+        at = 0;
     json_t **events = vm->state == VM_RUNNING ? &w->next_stops : &w->next_starts;
     if (*events == NULL)
         *events = json_object();
