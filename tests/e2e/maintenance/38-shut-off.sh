@@ -42,7 +42,7 @@ check "its progress names the VM" prints "$STAYS" skein drain --follow --wait=30
 check "and so do its records" lists_both '.[0].shut_off' drain --list
 check "and maintenance" prints "$STAYS" skein host maintenance hv1 $(as operator)
 check "the host is restored" skein restore --no-return hv1 $(as operator)
-check "maintenance lists them in JSON" lists_both .shut_off maintenance hv1 $(as operator)
+check "maintenance lists them in JSON" lists_both .shut_off host maintenance hv1 $(as operator)
 
 check "a rule keeps one of them off the emptiest host" skein rule add --type not-on --vms old --hosts hv3 not-there $(as operator)
 check "a drain takes them along" retire
