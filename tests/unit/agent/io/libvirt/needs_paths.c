@@ -32,7 +32,6 @@ static void places_must_be_there(void **state)
          "<serial type='pty'><source path='/dev/pts/3'/><log file='/logs/a/out'/></serial>"},
         {"/run/a", "", "<channel type='unix'><source mode='bind' path='/run/a/agent'/></channel>"},
         {"/run/a/b", "", "<channel type='unix'><source mode='connect' path='/run/a/b'/></channel>"},
-        {"/dev/ttyUSB0", "", "<serial type='dev'><source path='/dev/ttyUSB0'/></serial>"},
         {"/dev/hwrng", "", "<rng><backend model='random'>/dev/hwrng</backend></rng>"},
         {"/run/ovs/a", "",
          "<interface type='vhostuser'><source mode='client' path='/run/ovs/a'/></interface>"},
@@ -74,6 +73,19 @@ static void places_must_be_there(void **state)
         assert_string_equal(between(cases[i].top, cases[i].devices, "file:", absent), "FILE");
         assert_string_equal(between(cases[i].top, cases[i].devices, "file:", "absent:/other"), "");
     }
+}
+
+/* The path matters once a user has accepted the loss of the port. */
+static void a_port_of_the_host_blocks_and_must_be_there(void **state _unused_)
+{
+    static const char port[] = "<serial type='dev'><source path='/dev/ttyUSB0'/></serial>";
+    struct err err = {0};
+    struct vm_needs n;
+    _cleanup_(freep) char *text = definition("", port);
+    assert_ok(needs_xml_parse(text, &n, &err), &err);
+    assert_non_null(FIND_BY_TEXT(n.files, n.n_files, path, "/dev/ttyUSB0"));
+    needs_done(&n);
+    assert_string_equal(between("", port, "file:", "absent:/other"), "HOST_DEVICES");
 }
 
 static void a_volume_that_is_only_read_is_a_medium(void **state)
@@ -150,6 +162,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_qemu_is_started_with_must_be_there),
         cmocka_unit_test(places_must_be_there),
+        cmocka_unit_test(a_port_of_the_host_blocks_and_must_be_there),
         cmocka_unit_test(a_volume_that_is_only_read_is_a_medium),
         cmocka_unit_test(pipes_must_be_there),
         cmocka_unit_test(files_of_a_pool_are_asked_for),
