@@ -323,6 +323,8 @@ static bool can_ask_qemu(virDomainPtr dom)
 static void describe_guest_capacity(const struct context *c, Skein__DiskImage *disk)
 {
     virDomainBlockInfo info;
+    if (!disk->has_capacity_bytes) /* an image that cannot be read is not copied */
+        return;
     if (!c->d->active || !has_size_of_file(disk) || !can_ask_qemu(c->dom))
         return;
     if (virDomainGetBlockInfo(c->dom, disk->target, &info, 0) < 0 || info.capacity == 0)
