@@ -153,6 +153,9 @@ static void test_maintenance_wants_an_empty_host(void **unused _unused_)
     expect_error("host maintenance --key @olga.key hv3", 1,
                  "CONFLICT: VM web1 is on its way to hv3");
     assert_null(posted);
+    expect_error("host maintenance --key @olga.key hv2", 1, "whether the quorum needs the host");
+    answer_with("GET", "/v1/progress?kind=maintenance&name=hv2", 200,
+                "{\"progress\":{\"state\":\"succeeded\",\"code\":\"done\",\"message\":\"\"}}");
     expect("host maintenance --key @olga.key hv2", 0,
            "hv2 is in maintenance, by olga\n1 VM is shut off:\n  old stays on hv2\n"
            "Before you retire a host, move its shut-off VMs: skein drain --include-shut-off HOST\n",

@@ -14,6 +14,7 @@
 #include "agent/core/needs/wake_duty.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/placement.h"
+#include "agent/core/planning/schedules.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 #include "tests/lib/cluster_version.h"
@@ -149,6 +150,11 @@ void planning_wake_hosts_for_placement(const struct planning *d _unused_,
                                        const struct view *view _unused_,
                                        const struct state *state _unused_, json_t *wake _unused_)
 {
+}
+
+json_t *schedules_list(const struct planning *planning _unused_, bool starts _unused_)
+{
+    return NULL;
 }
 
 bool planning_note_hung_policy(struct planning *d _unused_, const struct step *s _unused_,

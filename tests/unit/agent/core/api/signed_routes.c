@@ -149,7 +149,7 @@ static void probe_members(const struct command_row *row, json_t *command, json_t
         "migrate.source migrate.pool migrate.disks migrate.rdma order.moves_per_hour "
         "site-drain.to_site except.reason policy-shadow.digest policy-shadow.source "
         "policy-promote.source ha-acknowledge.uuids ha-acknowledge.host cluster-restore.source "
-        "cluster-restore.offset cluster-restore.size";
+        "cluster-restore.offset cluster-restore.size migrate.run_for_seconds";
     for (const struct command_member *m = members; m->name != NULL; m++) {
         _cleanup_(freep) char *name = xasprintf("%s.%s", row->type, m->name);
         if (m->reader_checks != NULL || list_has_word(dependent, ' ', name) ||
