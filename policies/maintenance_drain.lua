@@ -44,7 +44,7 @@ function P.objective(c)
     local function warmest(host) return host.temp.cpu_max and thermal.ceiling(host, p.temperature_margin) end
     destinations.limit_cpu(P, objective, "cpu_limit", 90)
     destinations.add(objective, { of = "temp", max = warmest, code = "NO_HEADROOM", advice = "lower the parameter temperature_margin" })
-    if P.is_set then destinations.limit_pressure(P, objective, "memory_pressure") end
+    destinations.limit_pressure(P, objective, "memory_pressure")
 
     -- A comfort limit and no_return give way if urgent hosts cannot be emptied otherwise.
     if p.temperature < thermal.NO_LIMIT then

@@ -47,7 +47,7 @@ local THROTTLING_ABOVE_LIMIT <const> = 4
 
 -- The parameter replaces a limit that is only assumed, but not one that the hardware reports.
 local function overheats_at(c, host)
-    local limit = state.of(host).cpu_limit
+    local limit = host.thermal.cpu_limit
     if host.temp.cpu_max or c.params.limit == state.NO_LIMIT then return limit end
     return math.max(limit, c.params.limit)
 end
@@ -59,10 +59,10 @@ local function limit_of(c, host)
     return limit
 end
 
-local function is_throttled(host) return (state.of(host).throttled or 0) > 0 end
+local function is_throttled(host) return (host.thermal.throttled or 0) > 0 end
 
 local function is_overheating(c, host)
-    return state.of(host).state == "overheating" and (is_throttled(host) or host.temp.cpu >= overheats_at(c, host))
+    return host.thermal.state == "overheating" and (is_throttled(host) or host.temp.cpu >= overheats_at(c, host))
 end
 
 -- The rise that is still to come within look_ahead. Temperature follows load with a lag, so a trend flattens out.
@@ -99,12 +99,12 @@ end
 function P.trigger(c)
     local running = c.hosts:where(zone.is_running)
     local hot = running:where(function(h)
-        if not h.temp.cpu or state.of(h).state == "suspect" then return false end
+        if not h.temp.cpu or h.thermal.state == "suspect" then return false end
         critical[h.name] = is_overheating(c, h)
         return is_critical(h) or h.temp.cpu + rise(c, h) >= limit_of(c, h)
     end)
     local needs_relief = hot:any(function(h) return h.vms:any{ state = "running" } end)
-        and running:any(function(h) return state.of(h).state ~= "failing" end)
+        and running:any(function(h) return h.thermal.state ~= "failing" end)
     zone_task = zone.evacuate(c) or zone.prepare(c)
     if not zone_task or zone_task.is_stuck then
         zone_task = #running > 0 and zone.recover(c) or zone_task

@@ -11,9 +11,8 @@ local SHIPPED_DEFAULTS <const> = {
 }
 
 -- A default that you have changed in a copy of a policy counts as set.
--- During an upgrade, a leader of version 0.5 does not know fit destinations, so all defaults become limits.
 function M.is_set(P, name, shipped_default)
-    return not P.is_set or P.is_set(name) or P.params[name] ~= (shipped_default or SHIPPED_DEFAULTS[name])
+    return P.is_set(name) or P.params[name] ~= (shipped_default or SHIPPED_DEFAULTS[name])
 end
 
 function M.add(objective, limit)
@@ -39,13 +38,7 @@ function M.limit_memory_use(P, objective, name)
 end
 
 function M.limit_pressure(P, objective, name)
-    if P.is_set then
-        objective.max_pressure = M.is_set(P, name) and math.ceil(P.params[name]) or nil
-        return
-    end
-    M.exclude(objective, function(host)
-        if (host.mem.psi or 0) >= P.params[name] then return reject("PRESSURE", "%s is under memory pressure", host.name) end
-    end)
+    objective.max_pressure = M.is_set(P, name) and math.ceil(P.params[name]) or nil
 end
 
 -- For a policy with the parameters `temperature` and `temperature_margin`.

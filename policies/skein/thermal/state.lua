@@ -1,4 +1,4 @@
--- skein.thermal.state: a host's thermal state, and the temperature limit of a destination.
+-- skein.thermal.state: the temperature limit of a destination.
 
 local M = {}
 
@@ -6,23 +6,12 @@ local M = {}
 M.NO_LIMIT = 110
 
 local MARGIN <const> = 8
-local DEFAULT_CPU_LIMIT <const> = 88
 -- Predictions assume a constant fan speed, but fans with speed to spare absorb much of the added heat.
 local CELSIUS_PER_FAN_PERCENT <const> = 0.4
 
-local function read(host) return host.thermal end
-
--- Returns host.thermal. During an upgrade, a leader of version 0.4 knows only the CPU temperature.
-function M.of(host)
-    local is_supported, thermal = pcall(read, host)
-    if is_supported then return thermal end
-    local limit = host.temp.cpu_max or DEFAULT_CPU_LIMIT
-    return { state = (host.temp.cpu or 0) >= limit and "overheating" or "ok", cpu_limit = limit }
-end
-
 -- Returns the highest predicted CPU temperature that leaves the host `margin` below overheating.
 function M.ceiling(host, margin)
-    local thermal = M.of(host)
+    local thermal = host.thermal
     local spare_fan = thermal.state == "ok" and 100 - (thermal.fan or 100) or 0
     return thermal.cpu_limit - (margin or MARGIN) + CELSIUS_PER_FAN_PERCENT * spare_fan
 end

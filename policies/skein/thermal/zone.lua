@@ -1,8 +1,6 @@
 -- skein.thermal.zone: the response of thermal_relief to a rack or a room that loses its cooling.
 -- evacuate, prepare and recover return a task, { reason, sources, objective }, or nil if there is nothing to do.
 
-local thermal = require("skein.thermal.state").of
-
 local M = {}
 
 local CPU_PLANNED <const>, MEMORY_PLANNED <const> = 0.7, 0.9 -- shares of the cool hosts; beyond these, more hosts wake
@@ -25,18 +23,12 @@ local function is_running(host)
 end
 M.is_running = is_running
 
-local function is_hot(host) return thermal(host).hot_air or thermal(host).state == "failing" end
-local function is_failing(host) return is_running(host) and thermal(host).state == "failing" end
+local function is_hot(host) return host.thermal.hot_air or host.thermal.state == "failing" end
+local function is_failing(host) return is_running(host) and host.thermal.state == "failing" end
 local function inlet(host) return host.temp.inlet or 0 end
 local function can_wake(host) return host.state == "standby" and host.power.can_wake and host.tags.standby ~= "keep" end
 
--- During an upgrade, a leader of version 0.5 does not know the newer fields of host.thermal.
-local function thermal_field(host, name, default)
-    local is_supported, value = pcall(function() return thermal(host)[name] end)
-    return is_supported and value or default
-end
-
-local function justifies(host) return thermal_field(host, "justifies", "migrate") end
+local function justifies(host) return host.thermal.justifies end
 
 local function can_sleep(host)
     return host.state == "up" and host.power.can_wake and host.power.standby_allowed and not host.voter
@@ -54,7 +46,7 @@ local function is_tied(c, vm) return cannot_migrate(vm) or (vm.hold_until or 0) 
 
 local function describe(hosts)
     local _, worst = hosts:max(inlet)
-    return ("%d host%s losing cooling (%s: %s)"):format(#hosts, #hosts == 1 and " is" or "s are", worst.name, thermal(worst).reason)
+    return ("%d host%s losing cooling (%s: %s)"):format(#hosts, #hosts == 1 and " is" or "s are", worst.name, worst.thermal.reason)
 end
 
 local function task(reason, sources, objective)
@@ -100,7 +92,7 @@ local function hosts_to_wake(hosts)
     local spare = Spare.of(up:where(function(h) return not is_hot(h) end), hosts:where(is_running), CPU_PLANNED)
     local sleepers = hosts:where(function(h) return can_wake(h) and not is_hot(h) end)
     local wake = {}
-    for _, host in ipairs(sleepers:sort_by(function(h) return thermal(h).state == "ok" and 0 or 1 end)) do
+    for _, host in ipairs(sleepers:sort_by(function(h) return h.thermal.state == "ok" and 0 or 1 end)) do
         if Spare.suffices(spare) then break end
         wake[#wake + 1] = host
         Spare.add(spare, host, 1)
@@ -148,7 +140,7 @@ local function hosts_to_power_down(hosts, failing)
     local function watches(h) return is_running(h) and is_hot(h) and h.temp.inlet and not (is_failing(h) and can_sleep(h)) end
     local _, lookout = sleepers:min("temp.inlet")
     if not lookout or hosts:any(watches) or (lookout.temp.inlet_headroom or math.huge) <= LOOKOUT_HEADROOM
-        or thermal(lookout).minutes_left == 0 then
+        or lookout.thermal.minutes_left == 0 then
         return sleepers
     end
     return sleepers:where(function(h) return h.name ~= lookout.name end)
@@ -168,7 +160,7 @@ local function vms_to_stop(c, refuges)
     -- An obstacle such as a hold or a failed attempt can end in time for a migration.
     local function may_yet_leave(vm)
         return emptiest ~= nil and has_capacity(emptiest, vm) and not cannot_migrate(vm)
-            and (thermal(vm.host).minutes_left or math.huge) > LAST_MINUTES
+            and (vm.host.thermal.minutes_left or math.huge) > LAST_MINUTES
     end
     local marked = c.vms:where(function(vm)
         return may_stop(c, vm) and vm.state == "running" and vm.persistent ~= false
@@ -177,7 +169,7 @@ local function vms_to_stop(c, refuges)
     if #marked == 0 then return nil end
     local highest = marked[(#marked + 2) // 3].priority
     -- A guest that ignores the request must not keep the others running until the hosts power off.
-    return marked:where(function(vm) return vm.priority <= highest or thermal(vm.host).minutes_left == 0 end)
+    return marked:where(function(vm) return vm.priority <= highest or vm.host.thermal.minutes_left == 0 end)
 end
 
 -- ---- the tasks
@@ -210,7 +202,7 @@ function M.evacuate(c)
     if #sources == 0 and #o.standby == 0 then return nil end
     o.wake = #sources > 0 and hosts_to_wake(hosts) or nil
     o.exclude = function(h)
-        if not is_refuge(h) then return reject("HOT_INLET", "%s is in hot air too: %s", h.name, thermal(h).reason) end
+        if not is_refuge(h) then return reject("HOT_INLET", "%s is in hot air too: %s", h.name, h.thermal.reason) end
     end
     local evacuation = task(describe(failing), sources, o)
     local function can_leave(vm) return is_active(vm) and not is_tied(c, vm) end
@@ -220,14 +212,13 @@ end
 
 -- Hosts take minutes to boot, so they wake as soon as the air gets hot.
 function M.prepare(c)
-    local warming = c.hosts:where(function(h) return is_running(h) and thermal(h).minutes_left and has_vms(h) end)
+    local warming = c.hosts:where(function(h) return is_running(h) and h.thermal.minutes_left and has_vms(h) end)
     local wake = #warming > 0 and hosts_to_wake(nearby(c, warming)) or {}
     return #wake > 0 and task(describe(warming), {}, { wake = wake }) or nil
 end
 
 -- Wakes the hosts and starts the VMs that this policy has powered down, once their air has stayed cool.
 function M.recover(c)
-    if not thermal(c.hosts[1]).cause then return nil end -- a leader of version 0.4 has powered nothing down
     local sleepers = c.hosts:where(function(h) return can_wake(h) and h.power.standby_by == c.policy end)
     local wake = sleepers:where(function(h) return not is_hot(h) end)
     if #wake > 0 then return task("the air has stayed cool, so hosts return: " .. wake:names(), {}, { wake = wake }) end
@@ -239,9 +230,9 @@ function M.recover(c)
 
     -- If a whole zone is powered down, one host has to wake to measure the air. An offline neighbour may be an earlier
     -- such host that its BMC has powered off.
-    local unwatched = sleepers:where(function(h) return thermal(h).cause == "last_reading" end)
+    local unwatched = sleepers:where(function(h) return h.thermal.cause == "last_reading" end)
     local probe = unwatched:where(function(h) return not h.neighbours:any{ state = "offline" } end):first()
-    if probe and (unwatched:min("age") or 0) >= thermal_field(probe, "probe_after", PROBE_AFTER) then
+    if probe and (unwatched:min("age") or 0) >= (probe.thermal.probe_after or PROBE_AFTER) then
         return task(("%s wakes to measure whether the cooling is back"):format(probe.name), {}, { wake = probe })
     end
 end
