@@ -6,7 +6,6 @@
  * | no address                                 | yes: the destination's libvirt chooses it  |
  * | a valid seal of the destination            | only the sealed address                    |
  * | the address that it sealed last            | yes                                        |
- * | TLS, and it has never sealed an address    | yes: version 0.4.0 makes no seals          |
  * | its host name resolves to the address      | yes                                        |
  * | anything else                              | no                                         | */
 #include <netdb.h>
@@ -36,7 +35,7 @@ int guard_verify_migration_address(const struct check *c, struct err *err)
     struct guard *g = c->guard;
     const char *host = c->grant.move.to, *address = c->asked->move.migration_address;
     _cleanup_(freep) char *sealed = NULL;
-    struct err why = {.msg = "versions before 0.5.0 do not sign it"};
+    struct err why = {.msg = "it has sent no signature"};
 
     pthread_mutex_lock(&g->lock);
     _cleanup_(freep) char *last = ledger_read_sealed_address(g->ledger, host);
@@ -51,8 +50,7 @@ int guard_verify_migration_address(const struct check *c, struct err *err)
     if (sealed != NULL)
         return err_set(err, ERR_DENIED, "%s has signed the migration address \"%s\", not %s", host,
                        sealed, address);
-    if (texts_equal(address, last) || (last == NULL && !c->grant.move.how.plain) ||
-        g->proofs->resolves_to(host, address))
+    if (texts_equal(address, last) || g->proofs->resolves_to(host, address))
         return 0;
     return err_set(err, ERR_DENIED,
                    "%s has not proven that %s is its migration address: %s; see skein-hostd(8)",

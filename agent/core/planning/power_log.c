@@ -94,19 +94,6 @@ static bool was_stopped_by_user(const struct plan *p)
     return false;
 }
 
-/* The record has no failures while a voter is older than 0.6.0. */
-static void infer_failures(struct power_log_entry *entry, const struct plan_item *item)
-{
-    if (host_power_action_has_failed(item)) {
-        bool is_wake = item->move->type == PLAN_WAKE;
-        struct power_failures *failures = is_wake ? &entry->wakes : &entry->standbys;
-        failures->count++;
-        failures->last = item->report;
-    } else if (plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED) {
-        entry->wakes = entry->standbys = (struct power_failures){0};
-    }
-}
-
 static struct power_failures read_failures(const Skein__PowerFailures *recorded)
 {
     if (recorded == NULL || recorded->last == NULL)
@@ -127,8 +114,6 @@ static void add_action(struct power_log *log, const struct step *s, const struct
                        const struct plan *p, const struct plan_item *item)
 {
     struct power_log_entry *entry = find_or_add_entry(log, item->move->to);
-    if (state_host_status(state, entry->host) == NULL)
-        infer_failures(entry, item);
     if (item->move->type == PLAN_WAKE)
         entry->progress = MAX(entry->progress, power_log_get_progress(s, state, p, item));
     if (work_kind_of(p->body) == WORK_WAKE && was_stopped_by_user(p))

@@ -99,11 +99,10 @@ static int check_reported(const struct disk_move *move, const Skein__DiskImage *
     if (target.file == NULL && disk_move_accepts(move, ITEM_DESTINATION_FILES))
         target.in_pool = true;
     if (!to->checks_disks && user == NULL && !disk_move_accepts(move, ITEM_DESTINATION_FILES))
-        return disk_refuse(
-            err, FIT_DISK_EXISTS, move, disk,
-            "the agent on %s is too old to check whether %s already exists; upgrade that "
-            "agent, or check the path yourself and use " ACCEPT_FILES,
-            move->to, disk->path);
+        return disk_refuse(err, FIT_DISK_EXISTS, move, disk,
+                           "%s has not reported whether %s already exists; try again, or check the "
+                           "path yourself and use " ACCEPT_FILES,
+                           move->to, disk->path);
     return disk_check_target(move, disk, &target, &preparation, err);
 }
 

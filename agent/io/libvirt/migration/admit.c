@@ -75,25 +75,6 @@ static int admit_needs(const struct libvirt *lv, Skein__HostCapability *cap,
     return -(int)first.code;
 }
 
-/* An older agent does not describe disks, so only their total size can be checked. */
-static int admit_copies(const Skein__HostCapability *cap, const Skein__VmDetail *vm,
-                        const struct hv_move *move, struct err *err)
-{
-    uint64_t free_mib = 0;
-    if (move->how.storage == MIGRATE_STORAGE_NONE || vm->n_disks > 0)
-        return 0;
-    for (size_t i = 0; i < cap->n_storage; i++)
-        if (!cap->storage[i]->shared &&
-            texts_contain_n(vm->storage, vm->n_storage, cap->storage[i]->name))
-            free_mib = MAX(free_mib, cap->storage[i]->free_mib);
-    if (vm->local_disk_mib > free_mib)
-        return err_set_cause(
-            err, ERR_CAPACITY, CAUSE_NO_SPACE,
-            "the disks of VM \"%s\" need %llu MiB, but the destination has %llu MiB free", vm->name,
-            (unsigned long long)vm->local_disk_mib, (unsigned long long)free_mib);
-    return 0;
-}
-
 static int admit_path(const struct host_pools *pools, const struct hv_move *move, const char *path,
                       struct err *err)
 {
@@ -192,7 +173,7 @@ static int admit(struct libvirt *lv, virConnectPtr conn, Skein__HostCapability *
     host_devices_done(&devices);
     if (admit_identity(conn, move, vm->name != NULL ? vm->name : move->vm, err) < 0 ||
         admit_pools(&pools, cap, vm, move, err) < 0 || admit_needs(lv, cap, vm, move, err) < 0 ||
-        host_admit_devices(conn, vm, err) < 0 || admit_copies(cap, vm, move, err) < 0 ||
+        host_admit_devices(conn, vm, err) < 0 ||
         (move->how.mode != MIGRATE_OFFLINE && admit_memory(lv, conn, cap, vm, err) < 0) ||
         libvirt_check_transport(move, cap, "server", err) < 0)
         return -(int)err->code;

@@ -52,7 +52,7 @@ static void fill_manager(const struct observer *o, Skein__VmDetail *vm)
 {
     if (vm->manager == NULL && texts_contain_n(o->pacemaker.vms, o->pacemaker.n, vm->name))
         vm->manager = xstrdup("Pacemaker");
-    if (vm->manager != NULL) { /* so that older agents leave it alone, too */
+    if (vm->manager != NULL) {
         _cleanup_(freep) char *text = xasprintf("the VM is managed by %s", vm->manager);
         strings_add(&vm->blockers, &vm->n_blockers, text);
     }

@@ -438,9 +438,9 @@ static void plain_text_goes_only_to_a_proven_address(void **state _unused_)
     assert_false(may_send(PLAIN, "192.0.2.9", "sealed 192.0.2.2"));
 }
 
-static void a_host_that_has_sealed_its_address_cannot_pose_as_an_old_one(void **state _unused_)
+static void only_the_last_sealed_address_needs_no_new_seal(void **state _unused_)
 {
-    assert_true(may_send(LEAVES, "192.0.2.9", NULL));
+    assert_false(may_send(LEAVES, "192.0.2.9", NULL));
     assert_true(may_send(LEAVES, "192.0.2.2", "sealed 192.0.2.2"));
     assert_false(may_send(LEAVES, "192.0.2.9", NULL));
     assert_true(may_send(LEAVES, "192.0.2.2", NULL));
@@ -455,6 +455,7 @@ static void the_agent_tunes_a_migration_within_its_plan(void **state _unused_)
     const struct hv_move *m = &host.move;
     host.here.persistent = true;
     assert_ok(RUN(.kind = HV_MIGRATE, .action = approved(action),
+                  .address_seal = xstrdup("sealed 192.0.2.2"),
                   .move = {.migration_address = "192.0.2.2",
                            .migration_ports = "1-2",
                            .handover = true,
@@ -589,7 +590,7 @@ int main(void)
         TEST(malformed_jobs_are_refused),
         TEST(plain_text_needs_an_exception_for_the_vm),
         TEST(plain_text_goes_only_to_a_proven_address),
-        TEST(a_host_that_has_sealed_its_address_cannot_pose_as_an_old_one),
+        TEST(only_the_last_sealed_address_needs_no_new_seal),
         TEST(the_agent_tunes_a_migration_within_its_plan),
         TEST(the_firewall_opens_only_for_an_arriving_vm),
         TEST(only_an_admin_removes_the_start_gate),

@@ -401,22 +401,19 @@ static unsigned count_failed_standbys(const struct state *st)
 
 static void a_failure_counts_once_and_ends_with_the_membership(void **state _unused_)
 {
-    for (int has_status = 0; has_status < 2; has_status++) {
-        struct fixture f;
-        begin(&f);
-        if (has_status)
-            assert_ok(correct(&f, HOST_PHASE(UNKNOWN), HOST_PHASE(ON)), &f.err);
-        assert_ok(apply(&f, test_permit(NOW, f.p, "s1-1", 1, 1)), &f.err);
-        assert_ok(apply(&f, report(&f, "s1-1", A(RUNNING), "hv3")), &f.err);
-        for (int repeat = 0; repeat < 2; repeat++)
-            assert_ok(apply(&f, report(&f, "s1-1", A(FAILED), NULL)), &f.err);
-        const Skein__HostPower *record = state_power(f.st, "hv3");
-        assert_int_equal(record->standby_failures != NULL, has_status);
-        assert_int_equal(count_failed_standbys(f.st), 1);
-        assert_ok(correct(&f, host_record_phase(record), HOST_PHASE(REMOVED)), &f.err);
-        assert_int_equal(count_failed_standbys(f.st), 0);
-        state_free(f.st);
-    }
+    struct fixture f;
+    begin(&f);
+    assert_ok(correct(&f, HOST_PHASE(UNKNOWN), HOST_PHASE(ON)), &f.err);
+    assert_ok(apply(&f, test_permit(NOW, f.p, "s1-1", 1, 1)), &f.err);
+    assert_ok(apply(&f, report(&f, "s1-1", A(RUNNING), "hv3")), &f.err);
+    for (int repeat = 0; repeat < 2; repeat++)
+        assert_ok(apply(&f, report(&f, "s1-1", A(FAILED), NULL)), &f.err);
+    const Skein__HostPower *record = state_power(f.st, "hv3");
+    assert_non_null(record->standby_failures);
+    assert_int_equal(count_failed_standbys(f.st), 1);
+    assert_ok(correct(&f, host_record_phase(record), HOST_PHASE(REMOVED)), &f.err);
+    assert_int_equal(count_failed_standbys(f.st), 0);
+    state_free(f.st);
 }
 
 /* Returns the number of recorded failures after a wake-up has failed with this code. */
