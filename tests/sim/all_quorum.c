@@ -2,6 +2,9 @@
  * standby without one. */
 #include "agent/core/permits/standby_approval.h"
 #include "agent/core/state/hosts.h"
+#include "planner/core/model/settings.h"
+#include "planner/core/model/shipped.h"
+#include "proto/canon.h"
 #include "tests/sim/all.h"
 
 #define MARGIN_MS (2 * ALL_MINUTE_MS) /* beyond the time that the voter takes to wake */
@@ -15,12 +18,19 @@ bool all_is_spare_voter(const struct sim *s, int host)
 
 void all_let_reserve_sleep(struct sim *s)
 {
-    static json_t *params;
-    if (params == NULL)
-        params =
-            json_pack("[{s:s, s:{s:s}}]", "name", RESERVE_POLICY, "params", "reserve", "standby");
-    for (int i = 0; i < s->n_hosts; i++)
-        s->hosts[i].conf.policy_params = params;
+    static char *source;
+    static size_t len;
+    if (source == NULL) {
+        _cleanup_json_ json_t *params = json_pack("{s:s}", "reserve", "standby");
+        const char *shipped = shipped_policy(RESERVE_POLICY, &len);
+        REQUIRE(settings_write(shipped, len, params, &source, &len, &(struct err){0}) == 0);
+    }
+    for (size_t i = 0; i < s->days->n_policies; i++) {
+        if (!text_is(s->days->names[i], RESERVE_POLICY))
+            continue;
+        s->days->policies[i].source = source;
+        s->days->policies[i].source_len = len;
+    }
 }
 
 static bool has_fault(const struct sim *s, int host)

@@ -545,7 +545,8 @@ static void see_power(struct sim *s, const struct sim_host *h, const struct hv_j
     bool sound = m != NULL && strcmp(m->to, job->move.to) == 0 &&
                  m->type == (wake ? PLAN_WAKE : PLAN_STANDBY) &&
                  (wake || strcmp(m->to, h->name) == 0);
-    if (!sound || (!wake && h->voter && h->conf.policy_params == NULL))
+    bool lets_voter_sleep = s->all != NULL && s->all->has[WITH_SLEEPING_VOTER];
+    if (!sound || (!wake && h->voter && !lets_voter_sleep))
         sim_fail(s, "invariant 5 is broken: %s %s %s, and that was not permitted", h->name,
                  wake ? "wakes" : "puts to sleep", job->move.to);
 }

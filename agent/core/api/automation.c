@@ -1,8 +1,10 @@
 /* api/automation.c - automation levels and standing orders in the status, listings and metrics. */
 #include "agent/core/state/automation.h"
 #include "agent/core/api/api_priv.h"
+#include "agent/core/model/file_params.h"
 #include "agent/core/state/scheduled_drains.h"
 #include "planner/core/model/shipped.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define CERTIFICATE_NOTICE_MS (30 * (msec)86400000)
@@ -90,6 +92,48 @@ static void check_scheduled_drains(const struct api_context *c, json_t *health)
     }
 }
 
+/* Returns the command that stores the parameters and keeps the policy's mode. The caller frees it.
+ */
+static char *format_store_command(const char *policy, const struct automation *a, json_t *params)
+{
+    struct buf command = {0};
+    bool is_automatic = a != NULL && a->state >= AUTOMATION_EXPIRING;
+    buf_addf(&command, "skein policy %s", is_automatic ? "auto" : "manual");
+    JSON_EACH_MEMBER (key, value, params) {
+        _cleanup_(freep) char *number =
+            json_dumps(value, JSON_ENCODE_ANY | JSON_REAL_PRECISION(15));
+        _cleanup_(freep) char *assignment =
+            xasprintf("%s=%s", key, json_is_string(value) ? json_string_value(value) : number);
+        buf_adds(&command, SHELL(" --param %s", assignment));
+    }
+    buf_adds(&command, SHELL(" %s", policy));
+    return buf_take(&command);
+}
+
+static void check_file_params(const struct api_context *c, const struct automation *list, size_t n,
+                              json_t *health)
+{
+    const struct node_conf *conf = c->step->conf;
+    bool file_applies = file_params_get_all(conf, c->state) != NULL;
+    JSON_EACH (item, conf->policy_params) {
+        const char *policy = text_of(item, "name");
+        _cleanup_json_ json_t *unstored = file_params_list_unstored(conf, c->state, policy);
+        if (json_object_size(unstored) == 0)
+            continue;
+        const char *effect = "which it ignores";
+        if (file_applies && file_params_policy_runs(c->state, policy))
+            effect = "so the upgrade from 0.7.0 cannot finish";
+        else if (file_applies)
+            effect = "which it will ignore after the upgrade";
+        _cleanup_(freep) char *command =
+            format_store_command(policy, automation_of(list, n, policy), unstored);
+        api_add_finding(health, CHECK_PARAMS_NOT_STORED, policy,
+                        json_sprintf("agent.conf on %s has parameters for policy %s, %s; to store "
+                                     "them in the cluster, run: %s",
+                                     conf->host, policy, effect, command));
+    }
+}
+
 void api_check_automation(const struct api_context *c, json_t *health)
 {
     check_admin_certificate(c, health);
@@ -106,6 +150,7 @@ void api_check_automation(const struct api_context *c, json_t *health)
     check_night_policy(library, health);
     check_scheduled_drains(c, health);
     size_t n = automation_list(c->state, c->step->now.wall, &list);
+    check_file_params(c, list, n, health);
     for (size_t i = 0; i < n; i++) {
         const Skein__PolicyRecord *r = library_find(library, list[i].policy);
         if (r != NULL && r->switched_to != NULL)
@@ -171,9 +216,6 @@ void api_mark_policy(const struct api_context *c, const Skein__PolicyRecord *r, 
     json_object_set_new(policy, "mode", json_string(mode_of(r, automation_of(list, n, r->name))));
     json_object_set_new(policy, "built_in", json_boolean(text_is(r->name, ADMIN_DRAIN_POLICY)));
     json_object_set_new(policy, "shipped_differs", json_boolean(differs));
-    const json_t *configured = c->step->conf->policy_params;
-    JSON_EACH (one, configured)
-        if (json_equal(json_object_get(one, "name"), json_object_get(policy, "name")))
-            json_object_set_new(policy, "configured_params",
-                                json_deep_copy(json_object_get(one, "params")));
+    json_object_set_new(policy, "configured_params",
+                        json_deep_copy(file_params_get(c->step->conf, c->state, r->name)));
 }

@@ -235,6 +235,9 @@
     X(POLICY_OUTDATED, "info", "the shipped version of a policy behaves differently",              \
       "as an admin, run skein policy auto --upgrade @ (for a manual policy: skein policy manual "  \
       "@.lua)")                                                                                    \
+    X(PARAMS_NOT_STORED, "warning", "agent.conf has policy parameters that the cluster lacks",     \
+      "store the parameters of @ with the command in the message, and remove policies.params "     \
+      "from agent.conf")                                                                           \
     X(POLICIES_PAUSED, "warning", "all policies are paused",                                       \
       "as the user who paused the policies or as an admin, run: skein policy resume")              \
     X(VM_METADATA, "warning", "a VM's Skein metadata cannot be parsed",                            \

@@ -3,6 +3,7 @@
 #include "agent/core/model/concurrency.h"
 #include "agent/core/model/connectivity.h"
 #include "agent/core/model/external.h"
+#include "agent/core/model/file_params.h"
 #include "agent/core/model/fleet_files.h"
 #include "agent/core/model/learn.h"
 #include "agent/core/model/reported.h"
@@ -170,7 +171,8 @@ static json_t *active_list(const struct state *state)
     return list;
 }
 
-static bool policy_lets_reserve_sleep(const Skein__PolicyRecord *r, const struct node_conf *conf)
+static bool policy_lets_reserve_sleep(const Skein__PolicyRecord *r, const struct state *state,
+                                      const struct node_conf *conf)
 {
     if (r->active == NULL || r->switched_to != NULL)
         return false;
@@ -179,8 +181,7 @@ static bool policy_lets_reserve_sleep(const Skein__PolicyRecord *r, const struct
                   &(struct err){0});
     if (json_object_get(stored, "reserve") != NULL)
         return sleeping_reserve_is_requested(stored);
-    const json_t *configured = json_find_object_by_string(conf->policy_params, "name", r->name);
-    return sleeping_reserve_is_requested(json_object_get(configured, "params"));
+    return sleeping_reserve_is_requested(file_params_get(conf, state, r->name));
 }
 
 bool fleet_reserve_may_sleep(const struct state *state, const struct node_conf *conf)
@@ -188,7 +189,7 @@ bool fleet_reserve_may_sleep(const struct state *state, const struct node_conf *
     Skein__PolicyRecord *const *records = NULL;
     size_t n = state != NULL ? library_records(state_library(state), &records) : 0;
     for (size_t i = 0; i < n; i++)
-        if (policy_lets_reserve_sleep(records[i], conf))
+        if (policy_lets_reserve_sleep(records[i], state, conf))
             return true;
     return false;
 }
@@ -283,8 +284,8 @@ static void add_terms(struct fleet_model *fleet, const struct view *view, const 
                                   moves_list(state, &s->now)));
     put_list(json_object_get(o, "decision_state"), "failures", failures_list(state, &s->now));
     put_list(json_object_get(o, "decision_state"), "active", active_list(state));
-    if (json_array_size(conf->policy_params) > 0)
-        json_object_set_new(o, "policies", json_deep_copy(conf->policy_params));
+    if (json_array_size(file_params_get_all(conf, state)) > 0)
+        json_object_set_new(o, "policies", json_deep_copy(file_params_get_all(conf, state)));
     put_list(o, "guards", guards_list(state));
     _cleanup_json_ json_t *links = sites_links(state != NULL ? state_settings(state) : NULL);
     if (json_array_size(links) > 0) {

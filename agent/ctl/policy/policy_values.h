@@ -7,8 +7,9 @@
 #include "agent/ctl/common/cli.h"
 
 /* Adds "values" to each policy of GET /v1/policies: the declared defaults, overridden by the
- * leader's policies.params, overridden by the parameters stored with the version. A policy whose
- * source cannot be fetched or loaded gets no "values". Also adds the declared "goal" and "purpose".
+ * "configured_params" of an unfinished upgrade, overridden by the parameters stored with the
+ * version. A policy whose source cannot be fetched or loaded gets no "values". Also adds the
+ * declared "goal" and "purpose".
  */
 void policy_values_add(const struct cli *cli, json_t *policies);
 

@@ -2,6 +2,7 @@
 
 #include "agent/core/base/health_report.h"
 #include "agent/core/findings/quorum.h"
+#include "agent/core/model/file_params.h"
 #include "agent/core/notices/wanted.h"
 #include "agent/core/orders/settings.h"
 #include "agent/io/archive/alarms.h"
@@ -69,12 +70,11 @@ static const Skein__PolicyVersion *find_night_policy(const struct agent *a)
 static void follow_night_policy(const struct agent *a, const Skein__PolicyVersion *policy,
                                 struct window *night)
 {
-    const json_t *configured =
-        json_find_object_by_string(a->node_conf->policy_params, "name", SUMMARY_POWER_POLICY);
     _cleanup_json_ json_t *params = json_object(), *signed_params = NULL;
     settings_read((const char *)policy->source.data, policy->source.len, &signed_params, NULL,
                   &(struct err){0});
-    json_object_update(params, json_at(configured, "params"));
+    json_object_update(params,
+                       file_params_get(a->node_conf, node_state(a->node), SUMMARY_POWER_POLICY));
     json_object_update(params, signed_params);
     summary_follow_power_policy(params, night);
 }

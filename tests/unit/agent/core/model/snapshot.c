@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "planner/core/model/model.h"
+#include "tests/lib/cluster_version.h"
 #include "tests/lib/snapshot_text.h"
 #include "tests/unit/agent/core/execution/acting_world.h"
 
@@ -182,6 +183,7 @@ static void the_planner_reads_it_and_bytes_repeat(void **state)
     _cleanup_json_ json_t *params =
         json_pack("[{s:s, s:{s:i}}]", "name", "balance", "params", "threshold", 15);
     me->conf.policy_params = params;
+    test_set_cluster_version(me->state, CLUSTER_VERSION_0_7); /* later versions ignore them */
     hold_policy(me, "keeper", "policy { guards = true }");
     hold_policy(me, "other", "policy {}");
     _cleanup_(freep) char *text = dump(snapshot_make(me->view, me->state, &s, 7), &len);
