@@ -6,6 +6,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/inspect/check_line.h"
+#include "proto/base/version.h"
 #include "proto/canon.h"
 
 #define TIMEOUT_MAX_S 3600
@@ -27,8 +28,13 @@ static int print_result(enum check_state state, char *line)
     return (int)state;
 }
 
+struct check_args {
+    const char *timeout;
+    bool version;
+};
+
 static CLI_COMMAND(
-    run_check, const char *, timeout, (.name = "check"),
+    run_check, struct check_args, a, (.name = "check"),
     "usage: skein check [--timeout TIME] [CONNECTION OPTION]...\n\n"
     "Check the cluster's health for Nagios, Icinga or Zabbix. Print one line with the most urgent\n"
     "alarm and performance data, and exit with one of these statuses:\n\n"
@@ -38,14 +44,20 @@ static CLI_COMMAND(
     "answers\n"
     "  3  UNKNOWN: an election is in progress, or the check itself is not set up correctly\n\n"
     "The viewer role is sufficient.\n\n",
-    OPTION_OR("--timeout TIME", timeout, "30s", "report CRITICAL after this time (default: 30s)"),
+    OPTION_OR("-t, --timeout TIME", a.timeout, "30s",
+              "report CRITICAL after this time (default: 30s)"),
+    OPTION("-V, --version", a.version, "print the version of this program"),
     EXAMPLES("  skein check\n"
              "  skein check --url https://hv1:7443 --tls-ca machines.pem \\\n"
              "      --tls-cert nagios.pem --tls-key nagios.key\n"))
 {
     _cleanup_json_ json_t *status = NULL;
     int64_t seconds;
-    if (duration_parse("--timeout", timeout, TIMEOUT_MAX_S, &seconds, err) < 0)
+    if (a.version) {
+        printf("skein %s\n", skein_version);
+        return 0;
+    }
+    if (duration_parse("--timeout", a.timeout, TIMEOUT_MAX_S, &seconds, err) < 0)
         return cli_usage(cli, "%s", err->msg);
     signal(SIGALRM, time_out);
     alarm((unsigned)seconds);

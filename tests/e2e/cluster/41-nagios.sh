@@ -77,6 +77,8 @@ plugin() { as_user "$SKEIN" check --url "$url" --tls-ca "$N/machines.pem" --tls-
 check "the service is OK" wait_until 60 state_is 0 "SKEIN OK - cluster .*: 3 of 3 hosts are up"
 check "Nagios has the performance data" grep -q '^performance_data=.*hosts_up=3;' "$WORK/service"
 check "a usage error is UNKNOWN" prints "SKEIN UNKNOWN" exits 3 plugin --no-such-option
+check "the plugin takes the usual -t" prints "SKEIN OK" plugin -t 10
+check "and -V" prints "$("$SKEIN" version)" plugin -V
 check "a missing key is UNKNOWN" prints "SKEIN UNKNOWN" exits 3 plugin --tls-key "$N/missing.key"
 check "hv3 fails" sim power hv3 off
 check "the service is CRITICAL and names the host" wait_until 90 state_is 2 "SKEIN CRITICAL - .*hv3"
