@@ -124,6 +124,7 @@ const char *const inventory_variables[INVENTORY_VARIABLES][3] = {
     {"ansible_ssh_private_key_file", "ansible_private_key_file", NULL},
     {"ansible_ssh_common_args", NULL},
     {"ansible_ssh_extra_args", NULL},
+    {"ansible_connection", NULL},
 };
 
 /* The first of these names that is set; NULL: none is. */
@@ -157,8 +158,11 @@ static int take_host(const char *name, const json_t *variables, struct inventory
 {
     struct inventory_host h = {.name = xstrdup(name)};
     _cleanup_(freep) char *one = NULL, *other = NULL;
-    char **values[INVENTORY_VARIABLES] = {&h.address, &h.user, &h.port, &h.key, &one, &other};
-    for (size_t i = 0; i < INVENTORY_VARIABLES; i++) {
+    char **values[] = {&h.address, &h.user, &h.port, &h.key, &one, &other};
+    /* A template in this variable is no error, because SSH may work regardless. */
+    const char *connection = json_string_value(json_object_get(variables, "ansible_connection"));
+    h.is_local = text_is(connection, "local") || text_is(connection, "ansible.builtin.local");
+    for (size_t i = 0; i < ARRAY_SIZE(values); i++) {
         if (variable(name, variables, inventory_variables[i], values[i], err) < 0) {
             host_done(&h);
             return -(int)err->code;

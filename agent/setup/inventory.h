@@ -6,6 +6,7 @@
 #define SKEIN_AGENT_SETUP_INVENTORY_H
 
 #include <jansson.h>
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "proto/base/err.h"
@@ -15,6 +16,7 @@
 struct inventory_host {
     char *name;                                  /* owned, as the others; as the file has it */
     char *address, *user, *port, *key, *options; /* for ssh; NULL: not said */
+    bool is_local; /* ansible_connection=local: the host is this machine */
 };
 
 struct inventory {
@@ -41,7 +43,7 @@ int inventory_read_yaml(const char *text, const char *what, json_t **ret, struct
 
 /* The variables that say how ssh reaches a host. Each has one or two names, in the order of
  * precedence of Ansible's ssh connection plugin. */
-#define INVENTORY_VARIABLES 6
+#define INVENTORY_VARIABLES 7
 extern const char *const inventory_variables[INVENTORY_VARIABLES][3];
 
 /* {HOST: {"groups": {GROUP: true}, "vars": {...}}} of such groups, which it changes. */

@@ -88,6 +88,13 @@ static void end(struct ssh_task *t, struct run *run)
     if (run->pid <= 0)
         return;
     t->status = run_end(run, &t->out, &t->errors);
+    if (t->status == 255 && t->host->is_local) {
+        char *explained = xasprintf("%s (this command ignores ansible_connection=local, and needs "
+                                    "an SSH login on every host)",
+                                    ssh_complaint(t));
+        free(t->errors);
+        t->errors = explained;
+    }
     const char *answer = strstr(t->out, BEGINS "\n");
     if (answer != NULL)
         memmove(t->out, answer + sizeof BEGINS, strlen(answer + sizeof BEGINS) + 1);

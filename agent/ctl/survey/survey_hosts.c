@@ -23,6 +23,8 @@ static char *uri_of(const struct inventory_host *h)
 {
     struct buf uri = {0};
     const char *address = h->address != NULL ? h->address : h->name;
+    if (h->is_local)
+        return xstrdup("qemu:///system");
     if (strstr(address, "://") != NULL)
         return xstrdup(address);
     bool v6 = strchr(address, ':') != NULL && address[0] != '[';
@@ -42,9 +44,17 @@ static char *uri_of(const struct inventory_host *h)
 
 int survey_hosts_add_all(struct survey_hosts *to, const struct inventory *from, struct err *err)
 {
+    const char *local = NULL;
     for (size_t i = 0; i < from->n; i++) {
         const struct inventory_host *h = &from->hosts[i];
-        if (h->options != NULL && h->options[0] != '\0')
+        if (h->is_local && local != NULL)
+            return err_set(err, ERR_INVALID,
+                           "both %s and %s have ansible_connection=local, but only one host can be "
+                           "this machine; remove the variable, or select hosts with --limit",
+                           local, h->name);
+        if (h->is_local)
+            local = h->name;
+        else if (h->options != NULL && h->options[0] != '\0')
             return err_set(err, ERR_INVALID,
                            "%s: libvirt takes no ssh options from an inventory (%.80s): write them "
                            "into ~/.ssh/config, and name the host itself",

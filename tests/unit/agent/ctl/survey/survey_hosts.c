@@ -1,6 +1,7 @@
 /* Hosts of an inventory become addresses of their libvirt, under the names that people gave them.
  */
 #include "agent/ctl/survey/survey_hosts.h"
+#include "proto/base/util.h"
 #include "tests/lib/test.h"
 
 static void hosts_of_an_inventory_are_reached(void **state)
@@ -44,11 +45,31 @@ static void options_for_ssh_are_refused(void **state)
     inventory_done(&from);
 }
 
+static void the_local_host_needs_no_ssh(void **state _unused_)
+{
+    struct inventory from = {0};
+    struct survey_hosts hosts = {0};
+    struct err err;
+    assert_ok(inventory_read("[own]\nhv1 ansible_host=192.0.2.1\n[own:vars]\n"
+                             "ansible_connection=local\n[other]\nhv2 ansible_connection=ssh\n",
+                             "hosts", NULL, &from, &err),
+              &err);
+    assert_ok(survey_hosts_add_all(&hosts, &from, &err), &err);
+    assert_string_equal(hosts.words[0], "qemu:///system");
+    assert_string_equal(hosts.names[0], "hv1");
+    assert_string_equal(hosts.words[1], "qemu+ssh://hv2/system");
+    from.hosts[1].is_local = true;
+    assert_int_equal(survey_hosts_add_all(&hosts, &from, &err), -(int)ERR_INVALID);
+    survey_hosts_done(&hosts);
+    inventory_done(&from);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(hosts_of_an_inventory_are_reached),
         cmocka_unit_test(options_for_ssh_are_refused),
+        cmocka_unit_test(the_local_host_needs_no_ssh),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
