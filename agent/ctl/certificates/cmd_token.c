@@ -5,6 +5,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/listing.h"
+#include "agent/ctl/common/output.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/show/table.h"
 #include "proto/base/names.h"
@@ -132,6 +133,7 @@ static void print_token(const struct cli *cli, const struct create_args *a,
 {
     char text[TOKEN_TEXT_SIZE];
     token_format(token, text);
+    output_make_private();
     if (cli->format == CLI_JSON) {
         _cleanup_json_ json_t *doc = json_pack("{s:s, s:s, s:O*}", "token", text, "host", a->host,
                                                "id", json_object_get(answer, "token"));

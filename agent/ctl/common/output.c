@@ -86,3 +86,12 @@ int output_write(const char *path, const char *text, size_t len, struct err *err
         return err_set(err, ERR_IO, "cannot write %s: %m", path);
     return 0;
 }
+
+void output_make_private(void)
+{
+    struct stat st;
+    if (fstat(STDOUT_FILENO, &st) < 0 || !S_ISREG(st.st_mode) || (st.st_mode & 077) == 0)
+        return;
+    if (fchmod(STDOUT_FILENO, FILE_KEY_MODE) < 0)
+        fprintf(stderr, "warning: other users can read the secret in the output file: %m\n");
+}

@@ -18,4 +18,8 @@ FILE *output_open(const char *path);
 /* Replaces a regular file atomically. Writes directly to a pipe, device or symbolic link. */
 int output_write(const char *path, const char *text, size_t len, struct err *err);
 
+/* Call this before printing a secret. If the shell has redirected standard output to a file, that
+ * file becomes private. */
+void output_make_private(void);
+
 #endif

@@ -3,6 +3,7 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/fetch.h"
+#include "agent/ctl/common/output.h"
 #include "agent/ctl/config/cmd_config_file.h"
 #include "agent/ctl/orders/cmd_cluster.h"
 #include "agent/ctl/show/text.h"
@@ -89,6 +90,7 @@ CLI_COMMAND(
         return cli_failed(err);
     _cleanup_(freep) char *path = backup_path(cli->n_operands > 0 ? cli->operands[0] : NULL, file);
     if (strcmp(path, "-") == 0) {
+        output_make_private();
         cli_print_json(file);
         return 0;
     }

@@ -19,7 +19,7 @@ CLI_COMMAND(
     "Replace the voters after the cluster has permanently lost its quorum. Run the command on a\n"
     "host whose agent is stopped. The new voters are taken from raft.voters in CONFIG (default:\n"
     "/etc/skein/agent.conf). The recovery is recorded in the host's audit log.\n"
-    "The file of --out contains the cluster state, so protect it like a state directory.\n\n"
+    "The file of --out contains the cluster's secrets, and is created with mode 600.\n\n"
     "Without --yes, the command only shows the state of this host's Raft log and the planned\n"
     "changes.\n\n",
     OPTION("--out FILE", a.out, "also write the Raft log to FILE, for the other new voters"),

@@ -36,6 +36,7 @@ check "the same voters are refused" eval 'exits 1 recover "$newest" --yes --reas
 sed -i 's/voters = \[[^]]*\]/voters = [ "hv4", "hv5", "hv6" ]/' "$STATE"/hosts/hv*/agent.conf
 check "a reason is wanted" fails recover "$newest" --yes
 check "the newest log is given to the new voters" recover "$newest" --out "$SIM_FOLDER/log.db" --yes --reason "fire in room 1"
+check "its file is private" test "$(stat -c %a "$SIM_FOLDER/log.db")" = 600
 for h in hv4 hv5 hv6; do
     [ "$h" = "$newest" ] || check "also on $h" recover "$h" --from "$SIM_FOLDER/log.db" --yes --reason "fire in room 1"
 done
