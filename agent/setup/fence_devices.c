@@ -554,6 +554,21 @@ static bool shows_refused_ipmi_login(const char *output)
     return contains_any(output, messages);
 }
 
+uint64_t fence_group_find_blind_account(const struct fence_group *group)
+{
+    for (size_t i = 0; i < group->n_parts; i++) {
+        const struct fence_device *part = group->parts[i];
+        bool wraps = fence_device_get(part, "ipmitool_path") == NULL;
+        if (fence_device_uses_redfish(part) || may_be_verbose(part, wraps))
+            continue;
+        _cleanup_(freep) char *account =
+            xasprintf("%s %s", fence_device_get_or(part, "ip", "ipaddr", part->agent),
+                      fence_device_get_or(part, "username", "login", ""));
+        return hash_fnv(HASH_FNV_START, account, strlen(account)) | 1;
+    }
+    return 0;
+}
+
 int fence_command_result(const struct fence_device *device, int status, const char *output,
                          bool *ret_on, struct err *err)
 {

@@ -120,6 +120,10 @@ struct fence_command fence_command_make(const struct fence_device *device, const
                                         const char *wrappers);
 void fence_command_done(struct fence_command *command);
 
+/* Returns a number that identifies the login of a device whose fence agent does not tell a refused
+ * login from other failures. Returns 0 for any other device. */
+uint64_t fence_group_find_blind_account(const struct fence_group *group);
+
 /* Interprets the agent's exit status and output. ret_on is set for "status", and is NULL for the
  * other actions. ERR_UNAUTHENTICATED: a BMC has refused the login. No message contains a secret. */
 int fence_command_result(const struct fence_device *device, int status, const char *output,

@@ -8,8 +8,9 @@ help() {
 usage: tests/bench/ha.sh [--rounds N] [--only skein|pacemaker] [--root-agent]
 
 Runs as root on three lab hosts (deploy/lab) with real libvirt and QEMU, fence_ipmilan, and a simulated BMC for each host.
-Skein runs first, and then Pacemaker with VirtualDomain on the same hosts. Both use their default timeouts, the fence action
-"off" and power_wait=0. Each of N rounds (default: 1) measures four cases: the host loses power or hangs, and it is or is not
+Skein runs first, and then Pacemaker with VirtualDomain on the same hosts. Both use the fence action "off" and
+power_wait=0. Pacemaker has its default timeouts, and Skein a similar --fence-timeout of 7 s instead of its default of 2 minutes.
+Each of N rounds (default: 1) measures four cases: the host loses power or hangs, and it is or is not
 the leader (Pacemaker's DC). In a fifth case, the VM's QEMU is killed; Pacemaker then monitors the VM every 10 s, as
 VirtualDomain advises. A time ends with the guest's first write after its restart.
 The agents are unprivileged and use skein-hostd, as in the packages. With --root-agent, they run as root.
@@ -50,7 +51,7 @@ skein_begin() {
     local host
     lab bmc configure
     lab agent start
-    wait_until 20 admin_on hv1 ha enable --fences-per-hour 100
+    wait_until 20 admin_on hv1 ha enable --fence-timeout 7s --fences-per-hour 100
     for host in $HOSTS; do
         admin_on "$(other_than "$host")" fence drill "$host"
     done

@@ -333,6 +333,7 @@ static bool fill_ha_enable(struct sim *s, json_t *command)
         if (!all_is_spare_voter(s, i))
             json_array_append_new(fencers, json_string(s->hosts[i].name));
     put(command, "fencers", fencers);
+    put(command, "fence_timeout_s", json_integer(7)); /* most faults end before the default */
     return ha_consent(state_ha(s->witness)) == NULL;
 }
 

@@ -66,9 +66,13 @@ static bool enable(struct sim *s, int host _unused_)
 {
     if (ha_consent(inventory(s)) != NULL)
         return true;
-    people_command(s, json_pack("{s:s, s:b, s:[s, s, s], s:i}", "type", "ha-enable",
-                                "until_revoked", true, "fencers", "hv1", "hv2", "hv3",
-                                "fences_per_hour", (int)s->ha->fences_per_hour));
+    json_t *command =
+        json_pack("{s:s, s:b, s:[s, s, s], s:i}", "type", "ha-enable", "until_revoked", true,
+                  "fencers", "hv1", "hv2", "hv3", "fences_per_hour", (int)s->ha->fences_per_hour);
+    /* Most drawn faults end before the default timeout, which only the scenarios use. */
+    if (s->conf.scenario == NULL)
+        json_object_set_new(command, "fence_timeout_s", json_integer(7));
+    people_command(s, command);
     sim_wait(s, 1000);
     return false;
 }

@@ -82,6 +82,51 @@ static void network_outage(struct sim *s)
     expect_untouched(s, -1);
 }
 
+/* LACP at the slow rate is the longest outage that the guide names. */
+static void switch_outage(struct sim *s)
+{
+    ha_isolate(s, last_host(s), sim_between(s, 45000, 90000));
+    sim_wait(s, 4 * MINUTE);
+    expect_untouched(s, -1);
+}
+
+static void power_fails_during_timeout(struct sim *s)
+{
+    ha_hang(s, &s->hosts[last_host(s)], 10 * MINUTE);
+    sim_wait(s, sim_between(s, 10000, 80000));
+    ha_power_off(s, &s->hosts[last_host(s)], HA_FOR_GOOD);
+    sim_wait(s, 25000);
+    expect_restarts(s, last_host(s), 1);
+    expect_untouched(s, last_host(s));
+    expect(s, !s->ha->hosts[last_host(s)].fenced, "a host that is off needs no power-off");
+}
+
+static void fenced_host_stays_off(struct sim *s)
+{
+    ha_isolate(s, last_host(s), 3 * MINUTE);
+    sim_wait(s, 15 * MINUTE);
+    expect_restarts(s, last_host(s), 1);
+    expect(s, s->ha->hosts[last_host(s)].off, "a host that no VM needs stays off");
+}
+
+static void fenced_host_is_needed(struct sim *s)
+{
+    int host = last_host(s), unprotected = host;
+    s->ha->is_disabled = true;
+    s->ha->vms[unprotected].autostart = true;
+    for (int vm = 0; vm < s->n_vms; vm++)
+        s->ha->vms[vm].is_gold = vm != unprotected;
+    people_command(s, json_pack("{s:s, s:b, s:[s]}", "type", "ha-enable", "until_revoked", true,
+                                "tags", "tier=gold"));
+    sim_wait(s, 2 * MINUTE); /* a VM stays protected while its tags may still arrive */
+    ha_isolate(s, host, sim_between(s, 140000, 4 * MINUTE));
+    sim_wait(s, 8 * MINUTE);
+    expect(s, s->ha->hosts[host].fenced, "a long outage ends with a power-off");
+    expect(s, !s->ha->hosts[host].off, "the host is powered on for its unprotected VM");
+    expect(s, ha_running_on(s, unprotected) == host, "that VM runs again");
+    expect_untouched(s, host);
+}
+
 static void isolated_rack(struct sim *s)
 {
     s->ha->hosts[last_host(s)].bmc = BMC_DEAD;
@@ -428,7 +473,7 @@ static void fence_after_restore(struct sim *s)
         ha_hang(s, &s->hosts[last_host(s)], 10 * MINUTE);
     }
     /* A host that the new voters have never seen gets five minutes to boot. */
-    sim_wait(s, hangs_first ? 6 * MINUTE : MINUTE);
+    sim_wait(s, hangs_first ? 6 * MINUTE : 3 * MINUTE);
     expect(s, s->ha->hosts[last_host(s)].fenced, "the hung host is fenced");
     expect_untouched(s, last_host(s));
     expect_restarts(s, last_host(s), 1);
@@ -547,6 +592,10 @@ static const struct ha_scenario scenarios[] = {
     {"23-site-power-loss", 4, .play = site_power_loss},
     {"wrong-clocks-after-power-cut", 3, .play = wrong_clocks_after_power_cut},
     {"batteries-run-out", 6, .play = batteries_run_out, .voters = 5},
+    {"switch-outage", 3, .play = switch_outage},
+    {"power-fails-during-timeout", 3, .play = power_fails_during_timeout},
+    {"fenced-host-stays-off", 3, .play = fenced_host_stays_off},
+    {"fenced-host-is-needed", 3, .play = fenced_host_is_needed},
     {"crash-loop", 3, .play = crash_loop},
     {"host-does-not-wake", 5, .play = host_does_not_wake, .voters = 3, .standby = true},
     {"maintenance-ends-wake", 5, .play = scenario_maintenance_ends_wake, .voters = 3,

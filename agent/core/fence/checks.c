@@ -60,6 +60,7 @@ void fence_checks_send_report(struct fence_checks *k, const struct fence_context
     for (size_t i = 0, messages = 0; i < copy->n_devices; i++) {
         Skein__FenceDevice *device = copy->devices[i];
         device->has_version = device->has_is_bmc = 0;
+        device->has_account = device->has_account_failures = device->has_paused_until_ms = 0;
         if (device->message != NULL && ++messages > MESSAGES_MAX)
             replace_copy(&device->message, "see the fencer's log");
     }
@@ -104,6 +105,10 @@ static void keep_result(Skein__FenceDevice *device, const Skein__FenceDevice *ol
     device->miswired = old->miswired;
     device->has_checked_ms = old->has_checked_ms;
     device->checked_ms = old->checked_ms;
+    device->has_account_failures = old->has_account_failures;
+    device->account_failures = old->account_failures;
+    device->has_paused_until_ms = old->has_paused_until_ms;
+    device->paused_until_ms = old->paused_until_ms;
     device->message = copy_or_null(old->message);
 }
 
@@ -151,6 +156,26 @@ static void listed(struct fence_checks *k, const struct fence_context *c,
     skein__fence_report__free_unpacked(old, NULL);
 }
 
+/* If a fence agent cannot name a refused login, any failure may be one. The first pause outlasts
+ * the time for which firmware usually counts refusals. Returns the pause, or 0 after a success. */
+static msec record_login(struct fence_checks *k, const Skein__FenceDevice *device, bool failed,
+                         msec now)
+{
+    static const msec pause_minutes[] = {0, 20, 180, 1440};
+    uint32_t failures = 0;
+    if (failed)
+        failures = MIN(device->account_failures + 1, (uint32_t)ARRAY_SIZE(pause_minutes) - 1);
+    msec pause = pause_minutes[failures] * 60000;
+    for (size_t i = 0; i < k->report->n_devices; i++) {
+        Skein__FenceDevice *other = k->report->devices[i];
+        if (other->account != device->account)
+            continue;
+        CODEC_SET(other, account_failures, failures);
+        CODEC_SET(other, paused_until_ms, (uint64_t)(now + pause));
+    }
+    return pause;
+}
+
 static void checked(struct fence_checks *k, const struct fence_context *c,
                     struct fence_check *check, const struct hv_result *result)
 {
@@ -162,6 +187,14 @@ static void checked(struct fence_checks *k, const struct fence_context *c,
         return;
     bool is_refused = result->err.code == ERR_UNAUTHENTICATED;
     fence_text(message, "%.400s%s", result->err.msg, is_refused ? AFTER_REFUSAL : "");
+    /* A fence agent that is not installed has tried no login. */
+    if (device->account != 0 && result->err.code != ERR_NOT_FOUND) {
+        msec pause = record_login(k, device, failed, c->step->now.mono);
+        fence_text(message,
+                   "%.350s; to protect the account, checks pause until %s, or until you add the "
+                   "device again",
+                   result->err.msg, TIME_TEXT(c->step->now.wall + pause));
+    }
     if (failed && device->message == NULL)
         effect_notice(c->step, "fence device %s of %s: %s", device->name, device->host, message);
     free(device->message);
@@ -231,9 +264,14 @@ static bool is_due(const struct fence_checks *k, const struct fence_context *c,
                    const Skein__FenceDevice *device)
 {
     msec age = c->step->now.wall - (msec)device->checked_ms;
-    for (size_t i = 0; i < FENCE_CHECKS_AT_ONCE; i++)
-        if (k->checks[i].job != 0 && strcmp(k->checks[i].host, device->host) == 0)
+    if (c->step->now.mono < (msec)device->paused_until_ms)
+        return false;
+    for (size_t i = 0; i < FENCE_CHECKS_AT_ONCE; i++) {
+        const struct fence_check *running = &k->checks[i];
+        bool shares_account = device->account != 0 && running->account == device->account;
+        if (running->job != 0 && (shares_account || strcmp(running->host, device->host) == 0))
             return false;
+    }
     msec interval = device->power == FENCE_POWER(ON) ? CHECK_EVERY_MS : RECHECK_MS;
     if (device->id == NULL || (age >= 0 && age < interval))
         return false;
@@ -252,6 +290,7 @@ static void start_check(struct fence_checks *k, const struct fence_context *c,
     if (oldest == NULL)
         return;
     *check = (struct fence_check){.version = oldest->version,
+                                  .account = oldest->account,
                                   .was_reachable = fence_is_reachable(c, oldest->host),
                                   .began_wall = c->step->now.wall};
     snprintf(check->host, sizeof check->host, "%s", oldest->host);

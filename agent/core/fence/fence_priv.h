@@ -116,7 +116,7 @@ void fence_voter_tick(struct fence_voter *v, const struct step *s);
 struct fence_check {
     uint64_t job; /* 0: the slot is free, or waits for a pong */
     char host[HV_NAME_MAX], id[FENCE_ID_SIZE];
-    uint64_t version;
+    uint64_t version, account;
     bool was_reachable;
     msec began_wall;
     msec off_at; /* when the device reported "off" for a reachable host; 0: it did not */

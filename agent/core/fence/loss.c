@@ -13,7 +13,10 @@
  *   otherwise                                           run "off" on the first working device
  *
  * The result of "off" is never a proof. Only a separate "status" is. While the host shows no sign
- * of life, the fencer also tries the sanlock leases of its VMs (leases.c). */
+ * of life, the fencer also tries the sanlock leases of its VMs (leases.c).
+ *
+ * After the proof, the fencer that has cut the power restores it if a majority reports that VMs
+ * wait for the host. */
 #include "agent/core/fence/fence_priv.h"
 
 #define WATCH_MIN_MS 2000  /* voters and probes try for this long, however short the timeout is */
@@ -30,16 +33,26 @@
 #define STATUS_EVERY_MS 5000 /* grows to the maximum during a long loss */
 #define STATUS_EVERY_MAX_MS 60000
 #define OFF_RETRY_MS 15000 /* meanwhile the next device has its turn */
+/* After this many refused logins in a row, the queries pause, so that the account stays usable. */
+#define REFUSALS_MAX 2
+#define REFUSAL_PAUSE_MS (15 * (msec)60000)
+/* A host that has not been needed for this long stays off, because someone may be repairing it. */
+#define POWER_ON_WITHIN_MS (10 * (msec)60000)
+#define POWER_ON_ATTEMPTS 4
+#define POWER_ON_RETRY_MS 15000
 
 struct device {
     char id[FENCE_ID_SIZE], name[HV_NAME_MAX], agent[HV_NAME_MAX];
     uint64_t job; /* 0: none is running */
     enum fence_op op;
     Skein__FencePower power;
-    msec status_at;  /* when the last status arrived */
-    msec query_at;   /* when the next one is due */
-    msec off_at;     /* when the last "off" ended; 0: never */
-    bool distrusted; /* it has reported "off" while libvirt responded */
+    msec status_at;     /* when the last status arrived */
+    msec query_at;      /* when the next one is due */
+    msec off_at;        /* when the last "off" ended; 0: never */
+    bool has_cut_power; /* an "off" has succeeded */
+    uint64_t version;   /* of its file */
+    unsigned refusals;  /* consecutive refused logins */
+    bool distrusted;    /* it has reported "off" while libvirt responded */
     char error[FENCE_MESSAGE_SIZE];
 };
 
@@ -61,6 +74,11 @@ struct fence_loss {
     const struct device *proof; /* NULL: there is none yet */
     char said[FENCE_MESSAGE_SIZE];
     msec note_at;
+
+    msec proven_at;   /* when a majority first reported a committed proof; 0: it has not */
+    msec power_on_at; /* the earliest time of the next attempt */
+    unsigned power_on_attempts;
+    bool is_powered_on;
 };
 
 struct fence_loss *fence_loss_new(const struct step *s, const Skein__FenceCase *about)
@@ -95,6 +113,11 @@ static bool is_proven(const Skein__FenceAnswer *a, const void *arg _unused_)
     return a->proven;
 }
 
+static bool is_needed(const Skein__FenceAnswer *a, const void *arg _unused_)
+{
+    return a->proven && a->needed;
+}
+
 static bool reaches(const Skein__FenceAnswer *a, const void *arg _unused_)
 {
     return a->open && a->reachable;
@@ -127,6 +150,16 @@ static void take_devices(struct fence_loss *l, const struct step *s, const struc
 {
     Skein__FenceDevice *const *own;
     size_t n = fence_report_devices(k->report, l->poll.about->host, &own);
+    for (size_t i = 0; i < l->n_devices; i++) {
+        struct device *d = &l->devices[i];
+        const Skein__FenceDevice *listed = fence_report_find(k->report, l->poll.about->host, d->id);
+        if (listed == NULL || listed->version == d->version)
+            continue;
+        /* The password may have been corrected. */
+        d->version = listed->version;
+        d->refusals = 0;
+        d->query_at = s->now.mono;
+    }
     for (size_t i = 0; i < n && l->n_devices < FENCE_HOST_DEVICES_MAX; i++) {
         bool known = own[i]->id == NULL || own[i]->miswired ||
                      FIND_BY_TEXT(l->devices, l->n_devices, id, own[i]->id) != NULL;
@@ -136,6 +169,7 @@ static void take_devices(struct fence_loss *l, const struct step *s, const struc
         snprintf(d->id, sizeof d->id, "%s", own[i]->id);
         snprintf(d->name, sizeof d->name, "%s", own[i]->name);
         snprintf(d->agent, sizeof d->agent, "%s", own[i]->agent);
+        d->version = own[i]->version;
     }
 }
 
@@ -206,16 +240,37 @@ static void probed(struct fence_loss *l, const struct fence_context *c, struct f
     }
 }
 
-static void device_answered(struct fence_loss *l, struct step *s, struct device *d,
+static msec query_interval(const struct fence_loss *l, const struct fence_context *c,
+                           const struct device *d)
+{
+    msec age = c->step->now.mono - l->began;
+    if (d->refusals >= REFUSALS_MAX)
+        return REFUSAL_PAUSE_MS;
+    /* A host that loses power during the timeout need not wait for its end. */
+    if (d->power == FENCE_POWER(ON) && c->consent != NULL && age < c->consent->fence_timeout)
+        return STATUS_EVERY_MS;
+    return MIN(STATUS_EVERY_MS + age / 10, (msec)STATUS_EVERY_MAX_MS);
+}
+
+static void device_answered(struct fence_loss *l, const struct fence_context *c, struct device *d,
                             const struct hv_result *result)
 {
-    msec now = s->now.mono;
+    msec now = c->step->now.mono;
     bool failed = result->err.code != ERR_OK;
     d->job = 0;
     d->power = FENCE_POWER(UNKNOWN);
     if (failed)
         fence_text(d->error, "%s", result->err.msg);
+    if (d->op == FENCE_OP_ON) {
+        if (failed)
+            effect_notice(c->step, "fencing of %s: device %s cannot power the host on: %s",
+                          l->poll.about->host, d->name, d->error);
+        l->is_powered_on = !failed;
+        l->power_on_at = now + POWER_ON_RETRY_MS;
+        return;
+    }
     if (d->op == FENCE_OP_OFF) {
+        d->has_cut_power = d->has_cut_power || !failed;
         if (!failed)
             fence_text(d->error, "it accepted the command, but still reports \"on\"");
         d->off_at = d->query_at = now;
@@ -226,7 +281,8 @@ static void device_answered(struct fence_loss *l, struct step *s, struct device 
     if (!failed && d->off_at == 0)
         d->error[0] = '\0';
     d->status_at = now;
-    d->query_at = now + MIN(STATUS_EVERY_MS + (now - l->began) / 10, (msec)STATUS_EVERY_MAX_MS);
+    d->refusals = result->err.code == ERR_UNAUTHENTICATED ? d->refusals + 1 : 0;
+    d->query_at = now + query_interval(l, c, d);
 }
 
 void fence_loss_hv(struct fence_loss *l, const struct fence_context *c, struct fence_checks *k,
@@ -237,7 +293,7 @@ void fence_loss_hv(struct fence_loss *l, const struct fence_context *c, struct f
         probed(l, c, k, result);
     for (size_t i = 0; i < l->n_devices; i++)
         if (result->job == l->devices[i].job)
-            device_answered(l, c->step, &l->devices[i], result);
+            device_answered(l, c, &l->devices[i], result);
 }
 
 /* ---- decisions ---- */
@@ -368,14 +424,46 @@ static bool is_switching(const struct fence_loss *l)
     return false;
 }
 
-/* The start gate makes this safe: no later boot starts a protected VM without a claim. */
-static void power_on(const struct fence_loss *l, const struct fence_context *c)
+/* ---- after the proof ---- */
+
+/* Returns the device with which this fencer has powered the host off, or NULL. */
+static struct device *find_used_switch(struct fence_loss *l)
 {
-    if (l->proof == NULL || l->proof->off_at == 0 || !c->consent->power_on)
-        return;
-    effect_audit(c->step, "fence.on", "{s:s, s:s}", "about", l->poll.about->host, "device",
-                 l->proof->name);
-    fence_device_job(c->step, l->poll.about->host, FENCE_OP_ON, l->proof->id);
+    struct device *found = NULL;
+    for (size_t i = 0; i < l->n_devices; i++) {
+        struct device *d = &l->devices[i];
+        if (d == l->proof && d->off_at != 0)
+            return d;
+        if (d->has_cut_power) /* another fencer may have been faster with the proof */
+            found = d;
+    }
+    return found;
+}
+
+/* The start gate makes this safe: no later boot starts a protected VM without a claim. Returns
+ * false when there is nothing more to do. */
+static bool consider_power_on(struct fence_loss *l, const struct fence_context *c)
+{
+    struct step *s = c->step;
+    struct device *d = find_used_switch(l);
+    if (d == NULL || l->is_powered_on)
+        return false;
+    if (d->job != 0 && d->op == FENCE_OP_ON)
+        return true;
+    if (l->power_on_attempts == POWER_ON_ATTEMPTS ||
+        s->now.mono - l->proven_at > POWER_ON_WITHIN_MS)
+        return false;
+    fence_poll_tick(&l->poll, s);
+    bool is_wanted =
+        fence_poll_majority(&l->poll, s, c->consent->power_on ? is_proven : is_needed, NULL);
+    if (!is_wanted || s->now.mono < l->power_on_at)
+        return true;
+    effect_audit(s, "fence.on", "{s:s, s:s}", "about", l->poll.about->host, "device", d->name);
+    effect_notice(s, "fencing of %s: powering the host on again with device %s",
+                  l->poll.about->host, d->name);
+    l->power_on_attempts++;
+    run(l, s, d, FENCE_OP_ON);
+    return true;
 }
 
 bool fence_loss_step(struct fence_loss *l, const struct fence_context *c,
@@ -385,10 +473,10 @@ bool fence_loss_step(struct fence_loss *l, const struct fence_context *c,
     struct news news = {0};
     if (c->consent == NULL || !fence_is_fencer(c->consent, s->conf, s->conf->host))
         return false;
-    if (!is_switching(l) && fence_poll_majority(&l->poll, s, is_proven, NULL)) {
-        power_on(l, c);
-        return false;
-    }
+    if (l->proven_at == 0 && !is_switching(l) && fence_poll_majority(&l->poll, s, is_proven, NULL))
+        l->proven_at = s->now.mono;
+    if (l->proven_at != 0)
+        return consider_power_on(l, c);
     if (!is_switching(l) && s->now.mono - l->ordered_at > FENCE_FORGET_MS)
         return false;
     fence_poll_tick(&l->poll, s);

@@ -3,6 +3,7 @@
 #include "agent/core/fence/fence_priv.h"
 #include "agent/core/fleet/agent_versions.h"
 #include "agent/core/orders/freeze.h"
+#include "agent/core/state/hosts.h"
 
 #define PING_EVERY_MS 500
 #define REACHED_FOR_MS 2000 /* after a response, the host counts as reachable */
@@ -17,6 +18,8 @@
  * links come back one at a time. After this agent's start, the host may still be booting. */
 #define QUIET_MS 60000
 #define QUIET_AFTER_START_MS 300000
+/* After a host was fenced, its protected VMs get this much time to restart elsewhere. */
+#define RESTART_GRACE_MS 60000
 
 struct watch {
     char host[HV_NAME_MAX];
@@ -183,6 +186,42 @@ static void add_leases(const struct ha *ha, Skein__FenceAnswer *a, struct answer
     }
 }
 
+static bool waits_for_host(const struct ha *ha, const Skein__VmRecord *vm,
+                           const Skein__HostRecord *host, msec wall)
+{
+    if (vm->state != HA_RECORD(INTERRUPTED) || strcmp(vm->host, host->host) != 0)
+        return false;
+    if (!vm->protect)
+        return true;
+    /* It is starting elsewhere, or only an operator may start it. */
+    if (ha_check_restart(ha, vm, &(struct err){0}) < 0)
+        return false;
+    return wall - (msec)host->proof->at_ms >= RESTART_GRACE_MS;
+}
+
+/* Decides whether a host whose loss is proven should be powered on again. */
+static bool is_needed(const struct fence_context *c, const Skein__HostRecord *host)
+{
+    const struct ha *ha = state_ha(c->state);
+    const struct admin *admin = state_admin(c->state);
+    msec wall = c->step->now.wall;
+    /* An operator who has confirmed the loss may be working on the machine. */
+    if (host->proof->kind != HA_PROOF(FENCE))
+        return false;
+    if (admin_host_state(admin, host->host) == SKEIN__HOST_STATE__HOST_MAINTENANCE ||
+        state_host_is_removed(c->state, host->host))
+        return false;
+    /* This includes a cluster shutdown. */
+    if (admin_find_freeze_blocking_ha(admin, wall) != NULL)
+        return false;
+    Skein__VmRecord *const *vms;
+    size_t n = ha_vms_of(ha, host->host, &vms);
+    for (size_t i = 0; i < n; i++)
+        if (waits_for_host(ha, vms[i], host, wall))
+            return true;
+    return false;
+}
+
 static void answer_loss(struct fence_voter *v, const struct fence_context *c, Skein__FenceAnswer *a,
                         struct answer_parts *parts)
 {
@@ -193,8 +232,10 @@ static void answer_loss(struct fence_voter *v, const struct fence_context *c, Sk
         return;
     a->proven = ha_is_proven_lost(record);
     a->open = !a->proven;
-    if (!a->open)
+    if (a->proven) {
+        CODEC_SET(a, needed, is_needed(c, record));
         return;
+    }
     struct watch *w = watch(v, c, about->host);
     const struct view_host *seen = view_find(c->view, about->host);
     if (seen != NULL) /* a host that has just reconnected may not have answered a ping yet */

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "planner/core/model/ha_options.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 
@@ -43,7 +44,7 @@ int ha_consent_read(const json_t *command, struct ha_consent *ret, struct err *e
         command_number(command, "fences_per_hour", FENCES_PER_HOUR_MAX, &per_hour, err) < 0 ||
         command_flag(command, "power_on", &ret->power_on, err) < 0)
         return -(int)err->code;
-    ret->fence_timeout = 1000 * (timeout_s > 0 ? timeout_s : HA_FENCE_TIMEOUT_DEFAULT_S);
+    ret->fence_timeout = 1000 * (timeout_s > 0 ? timeout_s : HA_OPTIONS_FENCE_TIMEOUT_S);
     ret->fences_per_hour =
         json_object_get(command, "fences_per_hour") != NULL ? (unsigned)per_hour : 1;
     return 0;

@@ -1,5 +1,6 @@
 #include "agent/ctl/config/configuration.h"
 
+#include "planner/core/model/ha_options.h"
 #include "planner/core/model/settings.h"
 #include "proto/json_write.h"
 
@@ -42,7 +43,7 @@ const struct config_field config_ha_fields[] = {
     {"enabled", CONFIG_FLAG, 0},
     {"tags", CONFIG_TAG_LIST, 0},
     {"fencers", CONFIG_HOSTS, 0},
-    {"fence_timeout_s", CONFIG_SECONDS, 7},
+    {"fence_timeout_s", CONFIG_SECONDS, HA_OPTIONS_FENCE_TIMEOUT_S},
     {"fences_per_hour", CONFIG_NUMBER, 1},
     {"power_on", CONFIG_FLAG, 0},
     {0},

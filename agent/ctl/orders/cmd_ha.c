@@ -147,18 +147,21 @@ static CLI_COMMAND(
     "or you (skein ha confirm). Skein also restarts crashed VMs, and migrates running VMs if a\n"
     "restart needs their capacity. Each agent installs a libvirt hook, the start gate, which\n"
     "lets a protected VM start only while a quorum of voters is reachable.\n\n"
-    "Requires the admin role and three voters. The setting lasts until you disable it, or until\n"
-    "your key leaves the roster. Running the command again replaces all options.\n\n",
+    "Requires the admin role and three voters. The setting lasts until you disable it. An admin\n"
+    "who removes your key takes it over. Running the command again replaces all options.\n\n",
     OPTION("--tag KEY[=VALUE]", a.tags,
            "protect only the VMs with one of these tags (default: all VMs)"),
     OPTION("--fencers HOST,...", a.fencers,
            "the hosts that may use fence devices (default: the voters)"),
     OPTION("--fence-timeout TIME", a.timeout,
            "how long a running host must be unreachable before it is powered\n"
-           "off (default: 7s)"),
+           "off (default: 2m)"),
     OPTION("--fences-per-hour N", a.per_hour,
            "how many running hosts may be powered off per hour (default: 1)"),
-    OPTION("--power-on", a.power_on, "power a fenced host on again"), SIGNING_OPTIONS(a.sign),
+    OPTION("--power-on", a.power_on,
+           "always power a fenced host on again (default: only for VMs that\n"
+           "cannot restart elsewhere)"),
+    SIGNING_OPTIONS(a.sign),
     EXAMPLES("  skein ha enable\n"
              "  skein ha enable --tag tier=gold --tag critical --yes\n"))
 {

@@ -57,6 +57,7 @@ static void list_host(const char *directory, const char *host, Skein__FenceRepor
         device->name = xstrdup(groups[i].name);
         device->agent = text_label(groups[i].parts[0]->agent, 200);
         CODEC_SET(device, is_bmc, groups[i].parts[0] == bmc_find_device(&devices));
+        CODEC_SET(device, account, fence_group_find_blind_account(&groups[i]));
     }
 }
 

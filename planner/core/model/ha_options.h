@@ -4,6 +4,10 @@
 
 #include <jansson.h>
 
+/* The default of --fence-timeout. It outlasts the outages from which a switch recovers by itself:
+ * spanning tree takes up to 50 s, and LACP at the slow rate 90 s. */
+#define HA_OPTIONS_FENCE_TIMEOUT_S 120
+
 /* Returns the options that reproduce the "consent" of GET /v1/ha, quoted for a shell. The caller
  * frees the text. */
 char *ha_options_text(const json_t *consent);

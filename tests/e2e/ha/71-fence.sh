@@ -56,7 +56,7 @@ check "one drill verifies the device on all fencers" \
 lab guest add db --host hv2 --memory 64 --witness --disk network
 wait_until 10 shows hv3 '.vms == 1' status
 check "an unused tag causes a warning" eval 'admin_on hv3 ha enable --tag teir=gold 2>&1 | has "no VM has the tag teir=gold"'
-admin_on hv3 ha enable --fences-per-hour 3 >/dev/null
+admin_on hv3 ha enable --fence-timeout 7s --fences-per-hour 3 >/dev/null
 check "the VM is protected" wait_until 10 settled hv3
 check "the status names the fenced hosts" wait_until 10 prints "Fenced automatically: hv1, hv2" lab exec hv3 skein ha status
 check "the witness is no destination" shows hv3 '[.hosts[] | select(.witness) | .name] == ["hv3"]' host list

@@ -63,6 +63,7 @@ check "the guide adds the devices" step "skein fence add"
 check "the guide drills hv2" step "skein fence drill"
 check "the guide enables high availability" step "skein ha enable"
 check "the guides have no further steps" all_steps_run
+check "the fence timeout is shortened" desk "skein ha enable --yes --fence-timeout 7s"
 check "web1 is protected" wait_until 10 desk_shows '.vms[0].protected' ha status
 
 gated() {

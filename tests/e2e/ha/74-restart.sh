@@ -40,7 +40,7 @@ check "a priority is set" step "virsh metadata"
 check "high availability is enabled" step "skein ha enable"
 check "VMs on shared storage become protected" wait_until 10 are_protected web1 db1 app1 off1
 check "the status is shown" step "skein ha status"
-check "the status shows the options" prints "Options: --fence-timeout 7s" admin ha status
+check "the status shows the options" prints "Options: --fence-timeout 120s" admin ha status
 check "the status names the hosts without a fence device" prints "Not fenced automatically: hv1, hv2, hv3" admin ha status
 check "an unknown host is an error" prints "there is no host" fails admin ha status --host hv9
 check "a VM with a local disk is not protected" vm_has scratch1 '.obstacle.code == "LOCAL_DISK"'

@@ -22,7 +22,7 @@ chmod 755 "$WORK/power"
 agents_of_own 3 "power = { driver = \"command\"; command = \"$WORK/power\"; };"
 lab bmc start hv3
 lab bmc configure hv3
-wait_until 10 admin ha enable --yes
+wait_until 10 admin ha enable --yes --fence-timeout 7s
 wait_until 10 admin fence drill hv3 --yes
 witnessed app1 hv1 --tag ha.after=db1
 witnessed web1 hv2

@@ -9,6 +9,7 @@
 struct fencer {
     struct fence_checks checks;
     uint64_t file_version;
+    uint64_t account; /* not 0: hv3 has an outlet of the same PDU, which does not name refusals */
     enum err_code answer; /* of the device */
     msec now;
     uint64_t next_token;
@@ -18,13 +19,16 @@ struct fencer {
 static bool run_job(struct fencer *f, const struct fence_context *c, uint64_t token,
                     enum fence_op op)
 {
-    Skein__FenceDevice device = SKEIN__FENCE_DEVICE__INIT, *devices[] = {&device};
+    Skein__FenceDevice device = SKEIN__FENCE_DEVICE__INIT, other, *devices[] = {&device, &other};
     Skein__FenceReport report = SKEIN__FENCE_REPORT__INIT;
     device.host = (char *)"hv2";
     device.id = device.name = (char *)"second";
     CODEC_SET(&device, version, f->file_version);
+    CODEC_SET(&device, account, f->account);
+    other = device;
+    other.host = (char *)"hv3";
     report.devices = devices;
-    report.n_devices = 1;
+    report.n_devices = f->account != 0 ? 2 : 1;
     struct hv_result result = {.job = token, .fence.on = true};
     if (op == FENCE_OP_LIST)
         result.fence.devices = &report;
@@ -72,8 +76,29 @@ static void only_a_refused_login_stops_the_checks(void **state _unused_)
     skein__fence_report__free_unpacked(f.checks.report, NULL);
 }
 
+static void unexplained_failures_pause_the_whole_account(void **state _unused_)
+{
+    struct fencer f = {
+        .file_version = 1, .account = 7, .answer = ERR_IO, .now = HOUR_MS, .next_token = 1};
+    assert_int_equal(count_logins_in_an_hour(&f), 2);
+    assert_non_null(strstr(f.checks.report->devices[0]->message, "checks pause until"));
+    unsigned later = 0;
+    for (int hour = 1; hour < 24; hour++)
+        later += count_logins_in_an_hour(&f);
+    assert_int_equal(later, 1);
+
+    f.file_version++;
+    f.answer = ERR_OK;
+    assert_int_equal(count_logins_in_an_hour(&f), 12);
+    assert_null(f.checks.report->devices[1]->message);
+    skein__fence_report__free_unpacked(f.checks.report, NULL);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(only_a_refused_login_stops_the_checks)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_a_refused_login_stops_the_checks),
+        cmocka_unit_test(unexplained_failures_pause_the_whole_account),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
