@@ -47,8 +47,9 @@ struct authority {
     struct anchor *anchor;                     /* owned: the people root */
     bool waits;                                /* the roster written last lacks signatures: ... */
     char lacks[256];                           /* ... how many */
-    /* Called before any roster is signed, and may refuse it. NULL: none. */
-    int (*review)(void *arg, const struct authority *a, const struct roster *next, struct err *err);
+    /* Called before `admin` signs any roster, and may refuse it. NULL: none. */
+    int (*review)(void *arg, const struct authority *a, const struct roster *next,
+                  const struct identity *admin, struct err *err);
     void *review_arg;
 };
 

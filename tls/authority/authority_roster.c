@@ -113,11 +113,12 @@ static int check_enough_signers(const struct authority *a, const struct roster *
 }
 
 /* Every signature on a roster is preceded by this check. */
-static int review(const struct authority *a, const struct roster *next, struct err *err)
+static int review(const struct authority *a, const struct roster *next,
+                  const struct identity *admin, struct err *err)
 {
     if (check_enough_signers(a, next, ERR_CONFLICT, err) < 0)
         return -(int)err->code;
-    return a->review != NULL ? a->review(a->review_arg, a, next, err) : 0;
+    return a->review != NULL ? a->review(a->review_arg, a, next, admin, err) : 0;
 }
 
 int authority_next_roster(const struct authority *a, const struct roster_change *change,
@@ -137,7 +138,7 @@ int authority_next_roster(const struct authority *a, const struct roster_change 
         check_enough_signers(a, next, err->code, err);
         return -(int)err->code;
     }
-    if (review(a, complete, err) < 0)
+    if (review(a, complete, admin, err) < 0)
         return -(int)err->code;
     if (roster_sign(next, admin, ret, err) < 0 ||
         authority_check_unchanged(a, "roster.json", a->roster_text, err) < 0)
@@ -225,7 +226,8 @@ int authority_roster_sign(struct authority *a, const struct admin_request *by, m
     if ((rc = file_read(path, ROSTER_MAX, &text, NULL, err)) < 0 ||
         (rc = authority_open_admin(a, by, &admin, err)) < 0 ||
         (rc = roster_peek(text, strlen(text), &waiting, err)) < 0 ||
-        (rc = check_signer(a, waiting, admin, err)) < 0 || (rc = review(a, waiting, err)) < 0 ||
+        (rc = check_signer(a, waiting, admin, err)) < 0 ||
+        (rc = review(a, waiting, admin, err)) < 0 ||
         (rc = roster_cosign(text, strlen(text), admin, &both, err)) < 0)
         return rc;
     return authority_put_roster(a, both, now, err);

@@ -30,7 +30,7 @@ struct options {
     const char *directory, *host, *person, *roles, *out, *days, *qemu_group;
     const char *passphrase_file, *admin, *admin_passphrase_file, *from, *public_key;
     const char *dns[CLI_MANY_MAX + 1], *addresses[CLI_MANY_MAX + 1];
-    bool agent_only, new_keys;
+    bool agent_only, new_keys, force;
     const struct cli *cli; /* the operands name certificate files */
     struct roster_preview *preview;
 };
@@ -385,6 +385,7 @@ static CLI_COMMAND(
     OPTION("--agent-only", o.agent_only, "create only the agent's key, for a host without libvirt"),
     OPTION("--from HOST:PORT", o.from, "the issuer's address; HOST must be in its certificate"),
     OPTION("--new-keys", o.new_keys, "also replace the keys (default: keep them)"),
+    OPTION("--force", o.force, "revoke a user's certificate even if high availability then stops"),
     OPTION("--passphrase-file FILE", o.passphrase_file,
            "encrypt the new user's key with the first line of FILE"),
     OPTION("--public-key FILE", o.public_key,
@@ -413,6 +414,7 @@ static CLI_COMMAND(
     int rc = 0;
     o.cli = cli;
     o.preview = &dir.preview;
+    dir.preview.lets_end = o.force;
     if (!verb->on_host && (rc = cli_identity_directory(cli, &o.directory)) != 0)
         return rc;
     if (verb->check != NULL && (rc = verb->check(cli, &o)) != 0)

@@ -18,7 +18,7 @@
 struct options {
     const char *directory, *threshold, *gates, *remove, *passkey, *remove_passkey, *admin, *key,
         *certificate, *passphrase_file, *one_person;
-    bool resign, dry_run;
+    bool resign, dry_run, takes_over, lets_end;
     bool publishes; /* false: the user runs skein cert publish */
     struct identity_dir *dir;
 };
@@ -36,6 +36,8 @@ static int check_options(struct cli *cli, struct options *o)
         return cli_usage(cli, "--cert requires --key");
     if (o->key != NULL && o->admin != NULL)
         return cli_usage(cli, "--admin cannot be used with --key");
+    if (o->takes_over && o->lets_end)
+        return cli_usage(cli, "--take-over cannot be used with --no-take-over");
     return 0;
 }
 
@@ -188,6 +190,7 @@ static CLI_COMMAND(
            "that require several approvers still apply"),
     OPTION("--resign", o.resign, "change nothing, and sign again with a renewed certificate"),
     OPTION("--dry-run", o.dry_run, "show what the change would end, and sign nothing"),
+    HANDOVER_OPTIONS(o.takes_over, o.lets_end),
     OPTION("--admin NAME", o.admin,
            "sign with this admin's key in DIR/people (default: the only key)"),
     OPTION("--key FILE", o.key, "sign with this admin key instead"),
@@ -225,6 +228,8 @@ static CLI_COMMAND(
     o.dir = &dir;
     dir.path = o.directory;
     dir.preview.mode = o.dry_run ? PREVIEW_ONLY : PREVIEW_ASK;
+    dir.preview.takes_over = o.takes_over;
+    dir.preview.lets_end = o.lets_end;
     dir.needs_cluster = verb->run == run_reset;
     dir.mode = verb->run == run_reset ? SYNC_DISCARD_CHANGES : SYNC_KEEP_CHANGES;
     if (args_check_passphrase(o.passphrase_file, err) < 0)

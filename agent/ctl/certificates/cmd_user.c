@@ -1,6 +1,7 @@
 /* skein user: changes the roster in the identity directory and publishes it, in one step. */
 
 #include "agent/ctl/certificates/cmd_cert.h"
+#include "agent/ctl/certificates/handover.h"
 #include "agent/ctl/certificates/invitation.h"
 #include "agent/ctl/certificates/publication.h"
 #include "agent/ctl/certificates/user_context.h"
@@ -33,7 +34,7 @@ struct job {
     json_t *result;  /* for -o json */
     FILE *to;        /* for progress and advice */
     bool unattended; /* never prompt for the passphrase of the root keys */
-    bool dry_run;
+    bool dry_run, takes_over, lets_end;
 };
 
 /* ---- list, show ---- */
@@ -391,6 +392,26 @@ static void connect_as(struct job *j, struct context *c)
     }
 }
 
+/* The new key is valid only from the new roster on, so it cannot take anything over earlier. */
+static int restore_high_availability(struct job *j, const struct admin_request *by, struct err *err)
+{
+    _cleanup_json_ json_t *ha = NULL;
+    _cleanup_(identity_freep) struct identity *admin = NULL;
+    if (cli_call(&j->cli, "/v1/ha?host=-", NULL, &ha, err) < 0)
+        return -(int)err->code;
+    if (!json_path_equals(ha, "consent.person", j->name))
+        return 0;
+    if (authority_open_admin(&j->dir.a, by, &admin, err) < 0)
+        return -(int)err->code;
+    _cleanup_(sign_closep) struct signer *signer =
+        sign_borrow_identity(&j->dir.a.cluster, admin, "signed again with a recovered key");
+    _cleanup_json_ json_t *consents = json_pack("[O]", json_at(ha, "consent"));
+    if (handover_high_availability(&j->cli, signer, consents, err) < 0)
+        return -(int)err->code;
+    fputs("enabled high availability again with the new key\n", j->to);
+    return 0;
+}
+
 static int run_recover(struct job *j, struct err *err)
 {
     _cleanup_(user_credentials_done) struct user_credentials user = {0};
@@ -419,8 +440,13 @@ static int run_recover(struct job *j, struct err *err)
         return rc;
     connect_as(j, c);
     bool has_previewed = j->dir.is_connected;
-    if ((rc = publish(j, "replaced the key of", err)) < 0 || has_previewed)
+    if ((rc = publish(j, "replaced the key of", err)) < 0)
         return rc;
+    if (!j->dir.a.waits && !j->lets_end && restore_high_availability(j, &by, err) < 0)
+        return err_wrap(err, "the key is replaced, but high availability may have stopped (try: "
+                             "skein ha status)");
+    if (has_previewed)
+        return 0;
     finding_warn(&j->cli, "SKEIN_HA_INEFFECTIVE", NULL);
     finding_warn(&j->cli, "SKEIN_ORDER_INEFFECTIVE", NULL);
     return 0;
@@ -460,6 +486,8 @@ static int check_options(struct job *j, const struct verb *verb)
         return cli_usage(&j->cli, "invite issues no certificate, so --out and --days do not apply");
     if (j->dry_run && verb->run != run_set && verb->run != run_remove)
         return cli_usage(&j->cli, "--dry-run can only be used with set and remove");
+    if (j->takes_over && j->lets_end)
+        return cli_usage(&j->cli, "--take-over cannot be used with --no-take-over");
     j->expires_seconds = INVITATION_SECONDS;
     if (j->expires_text != NULL &&
         duration_parse("--expires", j->expires_text, INVITATION_SECONDS_MAX, &j->expires_seconds,
@@ -512,7 +540,10 @@ static int change(struct job *j, const struct verb *verb, struct err *err)
                                    .path = j->directory,
                                    .keys = verb->root_keys ? &keys : NULL,
                                    .needs_cluster = verb->connects,
-                                   .preview.to = j->to};
+                                   .preview = {.to = j->to,
+                                               .takes_over = j->takes_over,
+                                               .lets_end = j->lets_end,
+                                               .restores_ha = verb->run == run_recover}};
     if (j->unattended)
         j->dir.preview.mode = PREVIEW_UNATTENDED;
     if (j->dry_run)
@@ -573,6 +604,9 @@ static CLI_COMMAND(
     "Manage the users of the cluster. A change takes effect on all reachable hosts before the\n"
     "command returns. A change requires the identity directory and a quorum. The command starts\n"
     "from the cluster's roster, and lists what the change would end before it signs.\n\n"
+    "\"remove\" and \"set\" offer to take over the user's high availability, automatic policies,\n"
+    "settings and tags. Without a terminal, automatic policies require --take-over or\n"
+    "--no-take-over, and the rest is taken over by default.\n\n"
     "\"invite\" prints a link to the web console, and waits. The user opens the link, creates a\n"
     "passkey and tells you a code, which you enter. An existing user gets another passkey.\n\n"
     "\"add\" writes a directory with the user's key, certificate and client configuration. The\n"
@@ -585,6 +619,7 @@ static CLI_COMMAND(
            "one or more of viewer, operator, approver and admin, separated\n"
            "by commas (default: viewer)"),
     OPTION("--dry-run", j.dry_run, "show what set or remove would end, and sign nothing"),
+    HANDOVER_OPTIONS(j.takes_over, j.lets_end),
     OPTION("--console URL", j.console,
            "the console's address (default: the setting notices.console)"),
     OPTION("--expires TIME", j.expires_text,

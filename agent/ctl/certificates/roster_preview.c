@@ -2,7 +2,7 @@
 
 #include <unistd.h>
 
-#include "agent/ctl/common/sign.h"
+#include "agent/ctl/certificates/handover.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -15,6 +15,7 @@
 #define ROOTS_MAX (64 << 10)
 #define ANY_SIGNER (ROLE_OPERATOR | ROLE_APPROVER | ROLE_ADMIN)
 #define HIGH_AVAILABILITY "high-availability"
+#define STANDING_ORDER "standing-order"
 
 /* ---- what users have signed ---- */
 
@@ -30,7 +31,13 @@ static bool is_scheduled(const json_t *order)
 
 static bool is_standing(const json_t *order)
 {
-    return has_no_problem(order) && json_at(order, "start_at") == NULL;
+    return has_no_problem(order) && text_at(order, "policy_digest") != NULL;
+}
+
+/* The order of a site drain or a rolling update. */
+static bool is_for_one_job(const json_t *order)
+{
+    return has_no_problem(order) && !is_standing(order) && !is_scheduled(order);
 }
 
 static bool is_unfinished(const json_t *roll)
@@ -56,17 +63,22 @@ static const struct kind {
     const char *label;                        /* the entry's member that names it; NULL: none */
     const char *signer; /* the entry's member that has "person"; NULL: the entry itself */
     roles needs;
-    const char *what;        /* follows "this change ends" */
-    const char *consequence; /* with the remedy */
-    bool stays;              /* the entry stays in force on the current hosts */
+    const char *what;             /* follows "this change ends" */
+    const char *consequence;      /* with the remedy */
+    bool stays;                   /* the entry stays in force on the current hosts */
+    handover_function *hand_over; /* NULL: another admin cannot take it over */
 } kinds[] = {
     {HIGH_AVAILABILITY, "/v1/ha", "consent", has_no_problem, .needs = ROLE_ADMIN,
      .consequence = "all fencing and restarts until an admin runs skein ha enable again (skein ha "
-                    "status shows the options)"},
-    {"standing-order", "/v1/orders", "orders", is_standing, "name", .needs = ROLE_ADMIN,
+                    "status shows the options)",
+     .hand_over = handover_high_availability},
+    {STANDING_ORDER, "/v1/orders", "orders", is_standing, "name", .needs = ROLE_ADMIN,
      .what = "standing orders",
      .consequence = "their plans need approval until an admin repeats skein policy auto or skein "
-                    "order add"},
+                    "order add",
+     .hand_over = handover_orders},
+    {STANDING_ORDER, "/v1/orders", "orders", is_for_one_job, "name", .needs = ROLE_ADMIN,
+     .what = "standing orders", .consequence = "their plans need approval"},
     {"scheduled-drain", "/v1/orders", "orders", is_scheduled, "name", .needs = ROLE_ADMIN,
      .what = "scheduled drains", .consequence = "schedule them again with skein drain --at"},
     {"rolling-update", "/v1/roll", "roll", is_unfinished, "id", .needs = ROLE_ADMIN,
@@ -80,9 +92,11 @@ static const struct kind {
     {"freeze", "/v1/freezes", "freezes", is_users_freeze, "id", .needs = ANY_SIGNER,
      .what = "freezes", .consequence = "plans can start until you run skein freeze again"},
     {"setting", "/v1/config", "settings", NULL, "key", .needs = ROLE_ADMIN, .what = "settings",
-     .consequence = "set them again with skein config set", .stays = true},
+     .consequence = "set them again with skein config set", .stays = true,
+     .hand_over = handover_settings},
     {"tag", "/v1/tags", "tags", NULL, "key", .needs = ROLE_OPERATOR | ROLE_ADMIN, .what = "tags",
-     .consequence = "set them again with skein vm tag or skein host tag", .stays = true},
+     .consequence = "set them again with skein vm tag or skein host tag", .stays = true,
+     .hand_over = handover_tags},
 };
 
 /* ---- whose signatures end ---- */
@@ -92,6 +106,7 @@ struct change {
     const struct roster *next;
     const struct anchor *next_people; /* the user root CAs after the change; NULL: the same */
     const char *revoked;              /* the user whose certificates are revoked, or NULL */
+    const struct identity *admin;     /* who signs the change; NULL for a revocation */
 };
 
 enum effect {
@@ -144,38 +159,41 @@ static enum effect effect_on(const struct change *c, const json_t *signer, roles
     return !is_known && loses_passkey(c, user) ? EFFECT_POSSIBLE : EFFECT_NONE;
 }
 
-/* ---- the list of what ends ---- */
-
-static void warn(const struct kind *kind, const char *user, const json_t *entries)
+/* The admin's signatures must be valid both before and after the change. */
+static bool can_take_over(const struct change *c)
 {
-    _cleanup_(buf_done) struct buf names = {0};
-    bool is_certain = true;
-    JSON_EACH_AT (i, entry, entries) {
-        is_certain = is_certain && json_path_is_true(entry, "certain");
-        if (i < NAMES_SHOWN)
-            buf_addf(&names, "%s%s", i > 0 ? ", " : "", text_of(entry, "name"));
-    }
-    if (json_array_size(entries) > NAMES_SHOWN)
-        buf_addf(&names, " and %zu more", json_array_size(entries) - NAMES_SHOWN);
-    if (kind->what == NULL)
-        fprintf(stderr, "warning: %s enabled high availability, so this change %s %s\n", user,
-                is_certain ? "stops" : "may stop", kind->consequence);
-    else if (kind->stays)
-        fprintf(stderr, "warning: new hosts %s reject the %s that %s signed (%s); %s\n",
-                is_certain ? "will" : "may", kind->what, user, names.data, kind->consequence);
-    else
-        fprintf(stderr, "warning: this change %s the %s that %s signed (%s); %s\n",
-                is_certain ? "ends" : "may end", kind->what, user, names.data, kind->consequence);
+    const struct roster_person *admin =
+        c->admin != NULL ? roster_by_key(c->a->roster, identity_key(c->admin)) : NULL;
+    if (admin == NULL || (admin->roles & ROLE_ADMIN) == 0)
+        return false;
+    _cleanup_json_ json_t *signer = json_pack("{s:s, s:s}", "person", admin->name, "certificate",
+                                              identity_certificate(c->admin));
+    return effect_on(c, signer, ROLE_ADMIN) == EFFECT_NONE;
 }
 
-/* Warns about the entries of one kind that the change affects, and appends them to `ends`. */
+/* ---- the list of what ends ---- */
+
+/* What a change affects, with one list for each row of `kinds`. */
+struct affected {
+    json_t *entries[ARRAY_SIZE(kinds)]; /* as the API lists them */
+    json_t *items[ARRAY_SIZE(kinds)];   /* {"kind", "name", "user", "certain"} */
+    struct err failure;                 /* why the lists are incomplete */
+};
+
+static void affected_done(struct affected *affected)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
+        json_decref(affected->entries[i]);
+        json_decref(affected->items[i]);
+    }
+}
+
 static void list_kind(const struct change *c, const struct kind *kind, const json_t *response,
-                      json_t *ends)
+                      json_t *affected_entries, json_t *items)
 {
     json_t *member = json_at(response, kind->member);
     _cleanup_json_ json_t *entries =
         json_is_object(member) ? json_pack("[O]", member) : json_incref(member);
-    _cleanup_json_ json_t *by_user = json_object();
     JSON_EACH (entry, entries) {
         const json_t *signer = kind->signer != NULL ? json_at(entry, kind->signer) : entry;
         if (kind->is_in_force != NULL && !kind->is_in_force(entry))
@@ -183,58 +201,191 @@ static void list_kind(const struct change *c, const struct kind *kind, const jso
         enum effect effect = effect_on(c, signer, kind->needs);
         if (effect == EFFECT_NONE)
             continue;
-        json_t *item = json_pack("{s:s, s:s, s:s, s:b}", "kind", kind->name, "name",
-                                 kind->label != NULL ? text_of(entry, kind->label) : "", "user",
-                                 text_of(signer, "person"), "certain", effect == EFFECT_CERTAIN);
-        json_array_append_new(ends, item);
-        json_array_append_new(json_put_array(by_user, text_of(signer, "person")),
-                              text_sanitize_json_copy(item));
+        json_array_append(affected_entries, entry);
+        json_array_append_new(
+            items, json_pack("{s:s, s:s, s:s, s:b}", "kind", kind->name, "name",
+                             kind->label != NULL ? text_of(entry, kind->label) : "", "user",
+                             text_of(signer, "person"), "certain", effect == EFFECT_CERTAIN));
     }
-    JSON_EACH_MEMBER (user, items, by_user)
-        warn(kind, user, items);
 }
 
-/* Returns a new list, or JSON's null if the cluster could not be asked. */
-static json_t *list_what_ends(const struct cli *cli, const struct change *c)
+static void list_affected(const struct cli *cli, const struct change *c, struct affected *ret)
 {
-    _cleanup_json_ json_t *ends = json_array();
-    struct err err;
-    int rc = cli != NULL ? 0 : err_set(&err, ERR_UNAVAILABLE, "no agent of the cluster answers");
-    for (size_t i = 0; rc == 0 && i < ARRAY_SIZE(kinds); i++) {
+    if (cli == NULL) {
+        err_set(&ret->failure, ERR_UNAVAILABLE, "no agent of the cluster answers");
+        return;
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
         _cleanup_json_ json_t *response = NULL;
-        rc = cli_call(cli, kinds[i].route, NULL, &response, &err);
-        list_kind(c, &kinds[i], response, ends);
+        struct err err;
+        if (cli_call(cli, kinds[i].route, NULL, &response, &err) < 0) {
+            ret->failure = err;
+            return;
+        }
+        ret->entries[i] = json_array();
+        ret->items[i] = json_array();
+        list_kind(c, &kinds[i], response, ret->entries[i], ret->items[i]);
     }
-    if (rc == 0)
-        return TAKE_PTR(ends);
-    fprintf(stderr,
-            "warning: cannot list what this change ends, such as high availability or standing "
-            "orders (%s); check skein status afterwards\n",
-            err.msg);
-    return json_array_size(ends) > 0 ? TAKE_PTR(ends) : json_null();
 }
 
-static int confirm_ends(const struct roster_preview *preview, const json_t *ends, struct err *err)
+/* Returns the first affected item of a kind that can be taken over, or NULL. */
+static const json_t *find_item(const struct affected *affected, const char *kind)
 {
-    const json_t *ha = json_find_object_by_string(ends, "kind", HIGH_AVAILABILITY);
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
+        if (kinds[i].hand_over != NULL && strcmp(kinds[i].name, kind) == 0)
+            return json_array_get(affected->items[i], 0);
+    return NULL;
+}
+
+/* ---- the preview ---- */
+
+/* Returns the names of the items, shortened; to be freed. */
+static char *list_names(const json_t *items)
+{
+    struct buf names = {0};
+    JSON_EACH_AT (i, item, items)
+        if (i < NAMES_SHOWN)
+            buf_addf(&names, "%s%s", i > 0 ? ", " : "", text_of(item, "name"));
+    if (json_array_size(items) > NAMES_SHOWN)
+        buf_addf(&names, " and %zu more", json_array_size(items) - NAMES_SHOWN);
+    return buf_take(&names);
+}
+
+static void warn(const struct kind *kind, const char *user, const json_t *items)
+{
+    _cleanup_(freep) char *names = list_names(items);
+    bool is_certain = true;
+    JSON_EACH (item, items)
+        is_certain = is_certain && json_path_is_true(item, "certain");
+    if (kind->what == NULL)
+        fprintf(stderr, "warning: %s enabled high availability, so this change %s %s\n", user,
+                is_certain ? "stops" : "may stop", kind->consequence);
+    else if (kind->stays)
+        fprintf(stderr, "warning: new hosts %s reject the %s that %s signed (%s); %s\n",
+                is_certain ? "will" : "may", kind->what, user, names, kind->consequence);
+    else
+        fprintf(stderr, "warning: this change %s the %s that %s signed (%s); %s\n",
+                is_certain ? "ends" : "may end", kind->what, user, names, kind->consequence);
+}
+
+static void announce(FILE *to, const struct kind *kind, const char *user, const json_t *items)
+{
+    _cleanup_(freep) char *names = list_names(items);
+    if (kind->what == NULL)
+        fprintf(to, "you take over high availability, which %s enabled\n", user);
+    else
+        fprintf(to, "you take over the %s that %s signed (%s)\n", kind->what, user, names);
+    fflush(to);
+}
+
+/* Prints the affected items, and appends each of them to one of the two lists. */
+static void show(FILE *to, const struct affected *affected, bool takes_over, json_t *ends,
+                 json_t *taken_over)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
+        bool is_taken = takes_over && kinds[i].hand_over != NULL;
+        _cleanup_json_ json_t *by_user = json_object();
+        JSON_EACH (item, affected->items[i]) {
+            json_array_append(is_taken ? taken_over : ends, item);
+            json_array_append_new(json_put_array(by_user, text_of(item, "user")),
+                                  text_sanitize_json_copy(item));
+        }
+        JSON_EACH_MEMBER (user, items, by_user) {
+            if (is_taken)
+                announce(to, &kinds[i], user, items);
+            else
+                warn(&kinds[i], user, items);
+        }
+    }
+    if (affected->failure.code != ERR_OK)
+        fprintf(stderr,
+                "warning: cannot list what this change ends, such as high availability or "
+                "standing orders (%s); check skein status afterwards\n",
+                affected->failure.msg);
+}
+
+/* ---- the handover ---- */
+
+static bool can_ask(const struct roster_preview *preview)
+{
+    return preview->mode == PREVIEW_ASK && isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+}
+
+/* The key may have been stolen, so nobody inherits its approval of future plans unasked. */
+static int confirm_handover(const struct roster_preview *preview, const struct affected *affected,
+                            struct err *err)
+{
+    const json_t *order = find_item(affected, STANDING_ORDER);
+    if (preview->takes_over)
+        return 0;
+    if (can_ask(preview) && !confirm("Take these over?"))
+        return err_set(err, ERR_CANCELLED,
+                       "nothing was signed; to let all of it end, add --no-take-over");
+    if (can_ask(preview) || order == NULL)
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "nothing was signed, because this change would suspend the automatic policies "
+                   "of %s; run skein user or skein roster with --take-over to keep them under your "
+                   "key, or with --no-take-over to let everything end",
+                   text_of(order, "user"));
+}
+
+/* This precedes the roster's change, so that the VMs are protected throughout. */
+static int take_over(const struct cli *cli, const struct change *c, const struct affected *affected,
+                     struct err *err)
+{
+    _cleanup_(sign_closep) struct signer *signer =
+        sign_borrow_identity(&c->a->cluster, c->admin, "taken over before a change of the roster");
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
+        if (kinds[i].hand_over == NULL || json_array_size(affected->entries[i]) == 0)
+            continue;
+        if (kinds[i].hand_over(cli, signer, affected->entries[i], err) < 0)
+            return err_wrap(err,
+                            "the roster is unchanged, because the handover has failed (run the "
+                            "command again, or add --no-take-over)");
+    }
+    return 0;
+}
+
+/* For a change that invalidates the signing admin's own key or certificate. */
+static int confirm_without_heir(const struct roster_preview *preview,
+                                const struct affected *affected, struct err *err)
+{
+    if (find_item(affected, HIGH_AVAILABILITY) == NULL || preview->restores_ha)
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "nothing was signed, because high availability would stop; first run skein ha "
+                   "enable with a key and a certificate that stay valid");
+}
+
+/* Shows what the change affects, and takes it over. Adds "ends" and "taken_over" to the result. */
+static int settle(struct roster_preview *preview, const struct change *c,
+                  const struct affected *affected, struct err *err)
+{
+    bool has_heir = !preview->lets_end && can_take_over(c);
+    json_t *ends = json_put_array(preview->result, "ends");
+    json_t *taken_over = json_put_array(preview->result, "taken_over");
+    show(preview->to, affected, has_heir, ends, taken_over);
+    if (affected->failure.code != ERR_OK && json_array_size(ends) == 0)
+        json_object_set_new(preview->result, "ends", json_null());
     if (preview->mode == PREVIEW_ONLY) {
         fputs("nothing was signed, because this is a dry run\n", preview->to);
         return err_set(err, ERR_CANCELLED, "this is a dry run");
     }
-    if (ha == NULL)
+    if (preview->lets_end)
         return 0;
-    if (preview->mode == PREVIEW_UNATTENDED)
-        return err_set(err, ERR_CONFLICT,
-                       "%s enabled high availability, so this change would stop all fencing and "
-                       "restarts; first enable high availability with your own key, or use skein "
-                       "user",
-                       text_of(ha, "user"));
-    /* Prompt only on a terminal, so that a script that revokes a stolen key is never blocked. */
-    if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
+    if (!has_heir)
+        return confirm_without_heir(preview, affected, err);
+    /* Without any agent, the change is only written to the identity directory. */
+    if (affected->failure.code != ERR_OK && preview->cli != NULL)
+        return err_set(err, ERR_UNAVAILABLE,
+                       "nothing was signed, because this change may stop high availability; run "
+                       "the command again, or add --no-take-over");
+    if (json_array_size(taken_over) == 0)
         return 0;
-    if (sign_prompt_for_confirmation(preview->cli, &(struct sign_args){0}, "Continue?") != 0)
-        return err_set(err, ERR_CANCELLED, "first run skein ha enable with a key that stays valid");
-    return 0;
+    if (confirm_handover(preview, affected, err) < 0)
+        return -(int)err->code;
+    return take_over(preview->cli, c, affected, err);
 }
 
 /* ---- the roster itself ---- */
@@ -276,11 +427,11 @@ static bool withdraws_access(const struct change *c)
 }
 
 int roster_preview_change(void *arg, const struct authority *a, const struct roster *next,
-                          struct err *err)
+                          const struct identity *admin, struct err *err)
 {
     struct roster_preview *preview = arg;
     _cleanup_(anchor_freep) struct anchor *next_people = load_next_people(a, next);
-    const struct change change = {.a = a, .next = next, .next_people = next_people};
+    const struct change change = {.a = a, .next = next, .next_people = next_people, .admin = admin};
     json_t *changes = succession_describe(a->roster, next);
     _cleanup_(freep) char *text = json_join(changes, ", ");
     unsigned signers = authority_count_signers(a, next);
@@ -290,20 +441,29 @@ int roster_preview_change(void *arg, const struct authority *a, const struct ros
             signers == 1 ? "" : "s", next->threshold);
     fflush(preview->to);
     warn_of_rules(next);
-    json_t *ends = withdraws_access(&change) ? list_what_ends(preview->cli, &change) : json_array();
     json_decref(preview->result);
-    preview->result = json_pack("{s:I, s:o, s:o, s:i, s:i}", "roster_version",
-                                (json_int_t)next->version, "changes", changes, "ends", ends,
-                                "signers", (int)signers, "threshold", (int)next->threshold);
-    return confirm_ends(preview, ends, err);
+    preview->result =
+        json_pack("{s:I, s:o, s:i, s:i}", "roster_version", (json_int_t)next->version, "changes",
+                  changes, "signers", (int)signers, "threshold", (int)next->threshold);
+    _cleanup_(affected_done) struct affected affected = {0};
+    if (withdraws_access(&change))
+        list_affected(preview->cli, &change, &affected);
+    return settle(preview, &change, &affected, err);
 }
 
 int roster_preview_revocation(struct roster_preview *preview, const struct authority *a,
                               const char *user, struct err *err)
 {
     const struct change change = {.a = a, .next = a->roster, .revoked = user};
+    _cleanup_(affected_done) struct affected affected = {0};
+    _cleanup_json_ json_t *ends = json_array();
     if (roster_by_name(a->roster, user) == NULL)
         return 0;
-    _cleanup_json_ json_t *ends = list_what_ends(preview->cli, &change);
-    return confirm_ends(preview, ends, err);
+    list_affected(preview->cli, &change, &affected);
+    show(preview->to, &affected, false, ends, NULL);
+    if (preview->lets_end || find_item(&affected, HIGH_AVAILABILITY) == NULL)
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "nothing was revoked, because high availability would stop; first take it over "
+                   "with skein user remove or skein ha enable, or add --force");
 }

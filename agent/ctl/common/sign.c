@@ -22,7 +22,8 @@
 #define LEADER_CHANGE_MS 20000 /* how long a command is retried during a leader change */
 
 struct signer {
-    struct identity *identity;
+    const struct identity *identity;
+    struct identity *loaded; /* owned; NULL: the identity is borrowed */
     struct cluster cluster;
     char name[NAME_SIZE], key_digest[HASH_HEX_SIZE];
     const char *reason; /* borrowed */
@@ -154,12 +155,13 @@ static int open_signer(const struct cli *cli, const struct cluster *known,
     int64_t seconds = args->lifetime_default > 0 ? args->lifetime_default : LIFETIME_S;
     int rc;
     if ((rc = check_files(args, certificate, err)) < 0 ||
-        (rc = load_identity(cli, args, certificate, &s->identity, err)) < 0 ||
+        (rc = load_identity(cli, args, certificate, &s->loaded, err)) < 0 ||
         (args->lifetime != NULL &&
          (rc = duration_parse("--lifetime", args->lifetime, longest(args), &seconds, err)) < 0) ||
         (known == NULL && (rc = ask_cluster(cli, &s->cluster, err)) < 0) ||
-        (rc = identity_name(s->identity, s->cluster.name, s->name, err)) < 0)
+        (rc = identity_name(s->loaded, s->cluster.name, s->name, err)) < 0)
         return rc;
+    s->identity = s->loaded;
     inspect_certificate(s);
     s->reason = args->reason;
     s->lifetime = (msec)seconds * 1000;
@@ -181,11 +183,24 @@ int sign_load_signer_without_agent(const struct cluster *cluster, const struct s
     return open_signer(NULL, cluster, args, ret, err);
 }
 
+struct signer *sign_borrow_identity(const struct cluster *cluster, const struct identity *identity,
+                                    const char *reason)
+{
+    struct signer *s = xcalloc(1, sizeof *s);
+    *s = (struct signer){.identity = identity,
+                         .cluster = *cluster,
+                         .reason = reason,
+                         .lifetime = (msec)LIFETIME_S * 1000};
+    identity_name(identity, cluster->name, s->name, &(struct err){0});
+    snprintf(s->key_digest, sizeof s->key_digest, "%s", identity_key(identity));
+    return s;
+}
+
 void sign_close(struct signer *signer)
 {
     if (signer == NULL)
         return;
-    identity_free(signer->identity);
+    identity_free(signer->loaded);
     free(signer);
 }
 

@@ -47,6 +47,7 @@ int sign_prompt_for_confirmation(const struct cli *cli, const struct sign_args *
 bool confirm(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 struct cluster;
+struct identity;
 struct signer; /* opaque: an opened key, and the cluster it signs for */
 
 /* Loads the key and asks the agent which cluster it serves; refuses a certificate of another. */
@@ -55,6 +56,9 @@ int sign_open(const struct cli *cli, const struct sign_args *args, struct signer
 /* Like sign_open(), but for the given cluster, without contacting an agent. */
 int sign_load_signer_without_agent(const struct cluster *cluster, const struct sign_args *args,
                                    struct signer **ret, struct err *err);
+/* Makes a signer from a key that is already open, and that must outlive the signer. */
+struct signer *sign_borrow_identity(const struct cluster *cluster, const struct identity *identity,
+                                    const char *reason);
 void sign_close(struct signer *signer);
 DEFINE_CLEANUP(struct signer, sign_close)
 const char *sign_name(const struct signer *signer);       /* as the certificate says it */

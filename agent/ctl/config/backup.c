@@ -1,24 +1,10 @@
 /* backup.c - the difference that the restore of a backup would make. */
-#include <zstd.h>
-
+#include "agent/ctl/common/backup_image.h"
 #include "agent/ctl/config/cmd_config_file.h"
 #include "agent/ctl/config/difference.h"
-#include "proto/base/base64.h"
 #include "proto/base/shell.h"
 #include "proto/codec.h"
 #include "proto/json_write.h"
-
-static int decode_image(const json_t *file, Skein__StateImage **ret, struct err *err)
-{
-    _cleanup_(buf_done) struct buf compressed = {0};
-    if (!base64_decode(text_of(file, "state"), &compressed))
-        return err_set(err, ERR_INVALID, "the backup is damaged");
-    unsigned long long len = ZSTD_getFrameContentSize(compressed.data, compressed.len);
-    _cleanup_(freep) uint8_t *bytes = len <= CODEC_IMAGE_MAX ? xmalloc(len + 1) : NULL;
-    if (bytes == NULL || ZSTD_decompress(bytes, len, compressed.data, compressed.len) != len)
-        return err_set(err, ERR_INVALID, "the backup is damaged");
-    return codec_image(bytes, len, ret, err);
-}
 
 static json_t *parse_bytes(const ProtobufCBinaryData *bytes)
 {
@@ -70,7 +56,7 @@ static int read_backup(const json_t *file, const struct live_cluster *live, bool
     Skein__StateImage *image = NULL;
     if (!json_path_equals(file, "backup.cluster_uuid", text_of(live->status, "cluster_uuid")))
         return err_set(err, ERR_DENIED, "the backup belongs to another cluster");
-    int rc = decode_image(file, &image, err);
+    int rc = backup_image_decode(file, &image, err);
     if (image == NULL)
         return rc;
     add_settings(c, image->settings);

@@ -161,11 +161,11 @@ check "libvirt: a host's hypervisor hangs" sim ctl hang "$busy" on
 check "libvirt: the state of its VMs is unknown" wait_until 45 prints " unknown " terminal "skein vm list --host $busy"
 check "libvirt: the hypervisor continues" sim ctl hang "$busy" off
 check "users: another admin is added" terminal "skein user add --directory '$cluster/pki' --roles admin --out ada ada"
-check "users: revoking the certificate file of the admin who enabled HA warns" prints "admin enabled high availability" \
+check "users: revoking the certificate file of the admin who enabled HA by force warns" prints "admin enabled high availability" \
     terminal "cp -r '$cluster/pki' pki-copy; skein roster set --directory pki-copy --resign --key ada/ada.key &&
-        skein cert revoke --directory pki-copy '$PEOPLE/admin.pem' 2>&1"
-check "users: removing the admin who enabled HA warns" prints "admin enabled high availability" \
-    terminal "skein user remove --directory '$cluster/pki' --key ada/ada.key admin 2>&1"
+        skein cert revoke --force --directory pki-copy '$PEOPLE/admin.pem' 2>&1"
+check "users: removing the admin who enabled HA keeps HA" prints "you take over high availability" \
+    terminal "skein user remove --take-over --directory '$cluster/pki' --key ada/ada.key admin 2>&1"
 
 every_block_has_run() { diff <(echo "$1") <(cd "$REPO/docs" && grep -rF "tested: tests/e2e/docs/32-operations.sh" how-to | wc -l); }
 check "the guides have no further block" every_block_has_run 13

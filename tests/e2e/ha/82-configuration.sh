@@ -3,7 +3,7 @@
 #
 # needs: simulated
 # duration: 75
-# covers: agent/core/inventory/ agent/core/needs/recover_plan agent/core/needs/store agent/core/driving/start_check agent/ctl/config/live agent/ctl/orders/cmd_ha
+# covers: agent/core/inventory/ agent/core/needs/recover_plan agent/core/needs/store agent/core/driving/start_check agent/ctl/certificates/handover agent/ctl/certificates/roster_preview agent/ctl/config/live agent/ctl/orders/cmd_ha
 # shellcheck disable=SC2046
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
@@ -48,12 +48,31 @@ check "which ends that VM's protection" wait_until 20 protects 5
 
 # ---- the signer ----
 
+ada() { skein "$@" --key "$SIM_FOLDER/ada/ada.key"; }
+remove_ada() { admin user remove --directory "$identity" "$@" ada </dev/null; }
+signers() { for route in ha orders config tags; do skein api GET "/v1/$route"; done | jq -r '.. | .person? // empty'; }
+has_signed_nothing() { ! signers | has "$1"; }
+admin user add --directory "$identity" --roles admin --out "$SIM_FOLDER/ada" ada
+check "an admin enables high availability" ada ha enable --yes --tag critical --fences-per-hour 2
+check "makes a policy automatic" ada policy auto --yes thermal_relief
+check "adds an order that expires" ada order add --yes --name nights --policy-file thermal_relief --moves-per-hour 9 --lifetime 2d
+check "sets a secret" ada config set --yes prometheus.token handed-over
+check "and a tag" ada vm tag --yes web1 critical=yes
+skein config export >"$SIM_FOLDER/before.yaml"
+check "her certificate is not revoked" prints "high availability would stop" fails skein cert revoke --directory "$identity" --person ada
+check "a script must decide about her policies" prints "with --take-over" fails remove_ada
+check "another admin takes everything over" remove_ada --take-over
+check "she has signed nothing that is in force" wait_until 10 has_signed_nothing ada
+check "the configuration is the same" skein config diff "$SIM_FOLDER/before.yaml"
+check "and so is the secret" prints unchanged admin config set --yes prometheus.token handed-over
+check "the VMs stay protected" eval 'wait_until 20 protects 6 && stays_protected'
+
 sim skein hv1 user add --directory "$identity" --roles admin --out "$SIM_FOLDER/ci" ci $(as admin)
 check "a second admin enables high availability" skein ha enable --yes --tag critical --power-on --key "$SIM_FOLDER/ci/ci.key"
-sim skein hv1 user remove --directory "$identity" ci $(as admin)
-check "it stops when that admin is removed" wait_until 30 finding SKEIN_HA_INEFFECTIVE
+sim skein hv1 user remove --directory "$identity" --no-take-over ci $(as admin)
+check "it stops if nobody takes it over" wait_until 30 finding SKEIN_HA_INEFFECTIVE
 remedy() { skein status -o json | jq -r '.health[] | select(.code == "SKEIN_HA_INEFFECTIVE").remedy'; }
-check "the remedy keeps the options" prints "skein ha enable --fence-timeout 7s --fences-per-hour 1 --power-on --tag critical" remedy
+check "the remedy keeps the options" prints "skein ha enable --fence-timeout 120s --fences-per-hour 1 --power-on --tag critical" remedy
 skein config export >"$SIM_FOLDER/exported.yaml"
 check "the export has only the configuration" lacks problem "$SIM_FOLDER/exported.yaml"
 check "the cluster differs from it" exits 1 skein config diff "$SIM_FOLDER/exported.yaml"

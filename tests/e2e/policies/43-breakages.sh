@@ -46,9 +46,9 @@ signed_by_ada() {
 
 break_version() { admin policy promote --param limit=74 "$REPO/policies/thermal_relief.lua"; }
 repair_version() { automatic; }
-break_signer_removed() { signed_by_ada ada1 && admin user remove ada1; }
+break_signer_removed() { signed_by_ada ada1 && admin user remove --no-take-over ada1; }
 repair_signer_removed() { automatic; }
-break_signer_demoted() { signed_by_ada ada2 && admin user set --roles viewer ada2; }
+break_signer_demoted() { signed_by_ada ada2 && admin user set --roles viewer --no-take-over ada2; }
 repair_signer_demoted() { automatic; }
 break_order_expired() {
     admin policy manual thermal_relief

@@ -41,7 +41,7 @@ check "it learns the other hosts" wait_until 20 knows admin 5
 check "a signed command needs no option" by admin policy auto thermal_relief
 check "a variable overrides the context" refused "no agent answers at /nonexistent" \
     eval 'SKEIN_SOCKET=/nonexistent by admin status'
-check "--context overrides the variable" eval 'SKEIN_SOCKET=/nonexistent by admin --context dc1 hosts'
+check "--context overrides the variable" eval 'SKEIN_SOCKET=/nonexistent by admin --context dc1 host list'
 check "an unknown context is named" refused 'no context "dc2"' by admin --context dc2 status
 sim agent stop "$FIRST"
 check "the client fails over" by admin host list
@@ -67,7 +67,8 @@ tagged() { by admin host tag "$FIRST" | has shelf; }
 check "the user sets a tag" eval 'wait_until 10 by bob host tag "$FIRST" shelf=top && wait_until 10 tagged'
 check "the removal of the user names that tag" prints "the tags that bob signed (shelf)" by admin user remove bob
 check "a removed user is refused at once" refused "not in the roster" by bob host list
-check "the admin can sign the tag again" wait_until 10 by admin host tag "$FIRST" shelf=top
+tag_is_admins() { by admin api GET /v1/tags | jq -e '.tags[] | select(.key == "shelf") | .person == "admin"'; }
+check "the admin has taken the tag over" wait_until 10 tag_is_admins
 check "the only admin cannot be removed" refused "another admin" by admin user remove admin
 
 # ---- an expired certificate, and a lost key
