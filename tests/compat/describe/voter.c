@@ -4,6 +4,7 @@
 #include "agent/core/ha/ha.h"
 #include "agent/core/ha/signed.h"
 #include "agent/core/state/backup.h"
+#include "agent/core/state/desired.h"
 #include "agent/core/voters/voter_history.h"
 #include "agent/io/consensus/voter_groups_seams.h"
 #include "tests/compat/describe/describe.h"
@@ -50,6 +51,35 @@ static json_t *describe_state(const struct stored_host *host, const struct state
                   "definitions", describe_definitions(host, state), "checkpoints", checkpoints);
     skein__state_image__free_unpacked(image, NULL);
     return result;
+}
+
+static void require_stop(const struct state *state, const char *uuid, Skein__ClusterTurn turn)
+{
+    struct err err = {0};
+    const Skein__VmRecord *vm = ha_vm(state_ha(state), uuid);
+    if (vm == NULL || vm->desired->target != DESIRED(OFF_UNTIL) || vm->desired->turn != turn)
+        require_success(err_set(&err, ERR_INVALID, "its stop is lost"), uuid, &err);
+}
+
+/* The upgrade must give each parked or stopped VM of version 0.7 its desired state. */
+static void check_upgrade(struct state *state)
+{
+    struct err err = {0};
+    Skein__StateImage *old = state_image(state);
+    Skein__Entry entry = SKEIN__ENTRY__INIT;
+    CODEC_SET(&entry, at_ms, 1);
+    entry.kind_case = SKEIN__ENTRY__KIND_CLUSTER_VERSION;
+    entry.cluster_version = CLUSTER_VERSION_NEWEST;
+    require_success(state_apply(state, &entry, old->index + 1, old->term, &err), "the upgrade",
+                    &err);
+    for (size_t i = 0; old->inventory != NULL && i < old->inventory->n_vms; i++) {
+        const Skein__VmRecord *vm = old->inventory->vms[i];
+        if (vm->parking != CLUSTER_TURN(NONE))
+            require_stop(state, vm->uuid, vm->parking);
+    }
+    for (size_t i = 0; old->stopped_vms != NULL && i < old->stopped_vms->n_vms; i++)
+        require_stop(state, old->stopped_vms->vms[i]->uuid, CLUSTER_TURN(NONE));
+    skein__state_image__free_unpacked(old, NULL);
 }
 
 static void restore_snapshot(struct state *state, const struct store_raft_snapshot *snapshot)
@@ -113,6 +143,7 @@ json_t *describe_consensus(const struct stored_host *host, const char *path)
     json_t *result = json_pack("{s:o, s:I, s:o, s:o}", "voters", voters, "snapshot",
                                (json_int_t)log.snapshot.index, "entries", verdicts, "state",
                                describe_state(host, state));
+    check_upgrade(state);
     state_free(state);
     store_raft_state_done(&log);
     return result;
@@ -132,6 +163,7 @@ json_t *describe_backup(const struct stored_host *host, const char *path)
     require_success(state_restore(state, image, &err), path, &err);
     skein__state_image__free_unpacked(image, NULL);
     json_t *result = describe_state(host, state);
+    check_upgrade(state);
     state_free(state);
     return result;
 }
