@@ -79,6 +79,23 @@ fleet 9,1 ".vms[0] += $tied"
 plan regained "$tmp/own.lua"
 is regained '[.body.steps[].actions[] | select(.type == "migrate") | .to] | join(" ")' h1
 
+# ---- its disks move if storage.local allows that
+pools='.hosts[].storage = [{name: "own", shared: false, free_mib: 900000}] | .vms[0].storage = ["own"]'
+hot='.hosts[0].temperature.cpu_celsius = 97'
+steps='[.body.steps[].actions[] | select(.vm == "v0") | "\(.type) \(.parameters.copy_storage // "-") \(.to // .host)"] | join(", ")'
+fleet 1,1 ".vms[0] += $tied | $pools | $hot | .storage_local = \"drain\""
+plan copied "$tmp/own.lua"
+is copied "$steps" "migrate all h1, start - h1"
+fleet 1,1 ".vms[0] += $tied | $pools | $hot | .storage_local = \"stay\""
+plan stays "$tmp/own.lua"
+is stays "$steps" ""
+fleet 9,1 ".vms[0] += $tied | $pools | .storage_local = \"power\""
+plan full "$tmp/own.lua"
+is full "$steps" "migrate all h1, start - h1"
+fleet 9,1 ".vms[0] += $tied | $pools | .storage_local = \"drain\""
+plan merely_full "$tmp/own.lua"
+is merely_full "$steps" ""
+
 # ---- a backtest lists the power changes
 own 'function P.plan(c) if c.utc.hour == 23 then c:stop(c.vms) c:standby("h1") else c:start(c.stopped_vms) c:wake("h1") end end'
 fleet 1,0,0 '.vms[].tags.power_policy = "own"'

@@ -21,7 +21,8 @@ struct fleet {
     Skein__VmDefinition definitions[VMS];
     struct restart_vm vms[VMS];
     json_t *tag_rules, *unwakeable, *immobile, *verdicts;
-    const char *running; /* the VMs of the snapshot */
+    const char *running;   /* the VMs of the snapshot */
+    const char *in_flight; /* their migrations, or NULL */
     struct restart_needs needs;
     char *snapshot, digest[HASH_HEX_SIZE];
 };
@@ -77,8 +78,9 @@ static void place(struct fleet *f, const char *hosts, const char *rules)
     struct err err = {0};
     _cleanup_(freep) char *doc =
         xasprintf("{\"schema\": \"skein.snapshot/1\", \"hosts\": [%s], \"vms\": [%s], \"rules\": "
-                  "[%s], \"limits\": {\"n_plus\": 1}, \"taken_at\": \"2026-12-01T00:00:00Z\"}",
-                  hosts, f->running, rules);
+                  "[%s], \"in_flight\": [%s], \"limits\": {\"n_plus\": 1}, \"taken_at\": "
+                  "\"2026-12-01T00:00:00Z\"}",
+                  hosts, f->running, rules, or_empty(f->in_flight));
     _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_from_text(doc);
     restart_plan_prepare(fleet, f->vms, VMS);
     assert_ok(fleet_write_text(fleet, NULL, &text, &err), &err);
@@ -117,6 +119,21 @@ static void a_vm_that_is_starting_counts_for_rules_and_capacity(void **state)
     assert_string_equal(f.vms[1].host, "hv2");
     assert_string_equal(f.vms[2].host, "hv1");
     assert_int_equal(json_array_size(f.needs.wake), 0);
+}
+
+static void a_migrating_vm_counts_for_rules_on_both_hosts(void **state _unused_)
+{
+    _cleanup_(fleet_done) struct fleet f;
+    fleet_init(&f);
+    f.running = "{\"name\": \"twin\", \"host\": \"hv1\", \"state\": \"running\", \"vcpus\": 1, "
+                "\"memory_mib\": 100}";
+    f.in_flight = "{\"vm\": \"twin\", \"from\": \"hv1\", \"to\": \"hv2\"}";
+    place(&f, HOST("hv1", "up") "," HOST("hv2", "up"),
+          "{\"name\": \"apart\", \"type\": \"anti-affinity\", \"must\": true, \"vms\": [\"twin\", "
+          "\"high\"]}");
+    assert_non_null(f.vms[0].host);
+    assert_non_null(f.vms[2].host);
+    assert_null(f.vms[1].host);
 }
 
 #define IN_SITE(name, state, members)                                                              \
@@ -560,6 +577,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(important_vms_get_the_capacity_and_one_host_is_woken_for_the_rest),
         cmocka_unit_test(a_vm_that_is_starting_counts_for_rules_and_capacity),
+        cmocka_unit_test(a_migrating_vm_counts_for_rules_on_both_hosts),
         cmocka_unit_test(restarts_leave_their_site_only_for_its_failover_site),
         cmocka_unit_test(policies_steer_restarts_but_block_none),
         cmocka_unit_test(tag_rules_steer_restarts),
