@@ -17,7 +17,6 @@
 #define HA_TAGS_MAX 16
 #define HA_FENCERS_MAX 16
 #define HA_COMMAND_VMS_MAX 200
-#define HA_FENCE_TIMEOUT_DEFAULT_S 7
 
 /* What an admin has agreed to with "ha-enable". */
 struct ha_consent {
