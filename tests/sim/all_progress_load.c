@@ -198,7 +198,7 @@ static bool can_relieve(const struct sim *s, int vm, int host)
 {
     const struct all_work work = {vm, "optimise", PRIORITY_RELIEF, NULL};
     struct all_problem p;
-    uint64_t group = ALL_BIT(vm), former_hosts = 0;
+    uint64_t group = ALL_BIT(vm);
     if (all_rules_select(s, vm) && all_read_problem(s, 0, &p))
         group = all_get_group(&p, &p.start, vm);
     if (get_hourly_allowance(s, work.class) < all_count_bits(group))
@@ -208,12 +208,9 @@ static bool can_relieve(const struct sim *s, int vm, int host)
             continue;
         if (!may_leave(s, member, host))
             return false;
-        for (int i = 0; i < s->n_hosts; i++)
-            former_hosts |= s->all->vms[member].ran_at[i] != 0 ? ALL_BIT(i) : 0;
     }
     for (int i = 0; i < s->n_hosts; i++) {
-        /* No VM returns to a host that it has left (docs/reference/shipped-policies.md). */
-        if ((former_hosts & ALL_BIT(i)) || all_is_remote(s, i) != all_is_remote(s, host))
+        if (i == host || all_is_remote(s, i) != all_is_remote(s, host))
             continue;
         if (group == ALL_BIT(vm) ? all_can_take(s, &work, i) : all_can_take_all(s, &work, group, i))
             return true;

@@ -2,8 +2,6 @@
  * (docs/reference/configuration.md, "limits.total"). */
 #include "tests/sim/all.h"
 
-#define UNKNOWN_SLOT_MS (10 * ALL_MINUTE_MS)
-
 struct question {
     const struct plan_move *wanted;
     enum all_priority priority;
@@ -27,16 +25,6 @@ static bool are_full(struct slots slots, unsigned limit)
     return slots.may_stay_taken && slots.n_taken >= limit;
 }
 
-/* A migration with an unknown outcome may still be running, so it keeps its slots for a while. */
-static bool may_still_run(const struct sim *s, const struct plan_item *i)
-{
-    if (plan_item_state(i) != ALL_ACTION(UNKNOWN))
-        return false;
-    msec known_at = MIN(s->all->hosts[sim_host_index(s, i->move->from)].well_at,
-                        s->all->hosts[sim_host_index(s, i->move->to)].well_at);
-    return s->now - MAX(known_at, s->all->leaderless_at) < UNKNOWN_SLOT_MS;
-}
-
 static bool crosses_sites(const struct sim *s, const struct plan_move *m)
 {
     return all_is_remote(s, sim_host_index(s, m->from)) !=
@@ -52,10 +40,9 @@ static bool lacks_slot(const struct sim *s, struct question q)
         const struct plan_move *m = at.item->move;
         if (m == q.wanted || m->type != PLAN_MIGRATE || !plan_item_live(at.item))
             continue;
-        bool keeps_slot = q.counts_every_permit || may_still_run(s, at.item);
-        if (!keeps_slot && !all_is_at_work(s, at.item))
+        if (!q.counts_every_permit && !all_is_at_work(s, at.item))
             continue;
-        bool may_keep = keeps_slot || all_get_priority(at.plan->body) >= q.priority;
+        bool may_keep = q.counts_every_permit || all_get_priority(at.plan->body) >= q.priority;
         take_slot(&total, may_keep);
         if (text_is(m->from, q.wanted->from))
             take_slot(&out, may_keep);
