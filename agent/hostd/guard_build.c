@@ -7,6 +7,8 @@
 #include "proto/base/endpoint.h"
 #include "proto/base/texts.h"
 
+#define SHUTDOWN_REPEAT_MS (11 * (msec)60000) /* a little longer than the action waits */
+
 /* How long the firewall stays open for a source. A broken post-copy may connect again much later.
  */
 #define OPEN_MAX_MS 300000
@@ -50,6 +52,16 @@ int guard_require_running_on_peer(struct check *c, struct err *err)
 int guard_require_defined_on_peer(struct check *c, struct err *err)
 {
     return require_on_peer(c, false, err);
+}
+
+/* A grant never expires, but the approval of a shutdown must not stop the VM on another day. */
+int guard_require_recent_shutdown(struct check *c, struct err *err)
+{
+    msec age = sat_sub(c->wall, c->grant.granted_at);
+    if (age < 0 || age > SHUTDOWN_REPEAT_MS)
+        return err_set(err, ERR_EXPIRED, "the approved shutdown of VM %s is over",
+                       c->grant.move.vm);
+    return 0;
 }
 
 /* ---- the source of a migration ---- */

@@ -53,6 +53,7 @@ int guard_build_take_proof(struct check *c, struct err *err);
 int guard_build_tune(struct check *c, struct err *err);
 int guard_build_wake(struct check *c, struct err *err);
 int guard_require_defined_on_peer(struct check *c, struct err *err);
+int guard_require_recent_shutdown(struct check *c, struct err *err);
 int guard_require_running_on_peer(struct check *c, struct err *err);
 
 #endif

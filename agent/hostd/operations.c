@@ -57,6 +57,8 @@ static const struct operation operations[] = {
                                     .actions = ACTION(START), .completes = true},
     [HOSTD_OP(SHUTDOWN)] = {EVIDENCE_UNUSED_ACTION, .kind = HV_SHUTDOWN,
                             .actions = ACTION(SHUTDOWN), .completes = true},
+    [HOSTD_OP(REPEAT_SHUTDOWN)] = {EVIDENCE_GRANT, .kind = HV_SHUTDOWN, .actions = ACTION(SHUTDOWN),
+                                   .build = guard_require_recent_shutdown},
     [HOSTD_OP(SUSPEND)] = {EVIDENCE_UNUSED_ACTION, .kind = HV_SUSPEND, .actions = ACTION(SUSPEND),
                            .completes = true},
     [HOSTD_OP(DISK_COPY)] = {EVIDENCE_UNUSED_ACTION, .kind = HV_DISK_COPY,

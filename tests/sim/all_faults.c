@@ -212,6 +212,14 @@ static void shut_vm_down(struct sim *s)
     ha_user_shuts_down(s, draw_vm(s));
 }
 
+/* Guests ignore the power button while they boot, or behind a locked screen. */
+static void deafen_guests(struct sim *s)
+{
+    for (int vm = 0; vm < s->n_vms; vm++)
+        if (all_percent(s, 50))
+            s->ha->vms[vm].deaf_until = s->now + sim_between(s, 10000, 3 * ALL_MINUTE_MS);
+}
+
 static void start_stopped_vms(struct sim *s)
 {
     for (int vm = 0; vm < s->n_vms && !state_cluster_is_shut_down(s->witness); vm++)
@@ -297,6 +305,7 @@ static const struct {
     {WITH_GUESTS, 6, kill_vm},
     {WITH_GUESTS, 3, panic_vm},
     {WITH_GUESTS, 3, shut_vm_down},
+    {WITH_GUESTS, 5, deafen_guests},
     {WITH_GUESTS, 5, start_stopped_vms},
     {WITH_GUESTS, 3, delete_vm},
     {WITH_GUESTS, 8, start_vm_with_virsh},

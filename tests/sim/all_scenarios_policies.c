@@ -223,6 +223,49 @@ static void stopped_vm_moves_with_virsh(struct sim *s)
     EXPECT_WITHIN(s, NOTICED_MS, ha_running_on(s, 0) == HV2);
 }
 
+/* ---- guests that ignore a shutdown ---- */
+
+static void ask_deaf_guest(struct sim *s, msec deafness)
+{
+    s->ha->vms[0].deaf_until = s->now + deafness;
+    tag_vm(s, 0, NAME);
+    close_office(s);
+    activate(s, switching_policy);
+    EXPECT_WITHIN(s, NOTICED_MS, has_plan_in(s, ALL_PLAN(ONGOING)));
+}
+
+static void booting_guest_is_asked_again(struct sim *s)
+{
+    ask_deaf_guest(s, MINUTE);
+    EXPECT_WITHIN(s, 2 * MINUTE, has_plan_in(s, ALL_PLAN(SUCCEEDED)));
+    EXPECT(s, ha_running_on(s, 0) < 0);
+}
+
+static void deaf_guest_is_drained(struct sim *s)
+{
+    ask_deaf_guest(s, 4 * MINUTE);
+    send_for_hosts(s, "drain", HV4);
+    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV4) == 0);
+    EXPECT(s, ha_running_on(s, 0) >= 0);
+    EXPECT_WITHIN(s, 5 * MINUTE, ha_running_on(s, 0) < 0);
+}
+
+static void deaf_guest_delays_only_itself(struct sim *s)
+{
+    ask_deaf_guest(s, 14 * MINUTE);
+    s->ha->vms[1].shut_down = true;
+    tag_vm(s, 1, NAME);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 1) < 0);
+    EXPECT_WITHIN(s, NOTICED_MS, has_finding(s, "SKEIN_SHUTDOWN_IGNORED"));
+    EXPECT_WITHIN(s, 10 * MINUTE, !has_open_plan(s));
+    run_for(s, MINUTE);
+    EXPECT(s, !has_open_plan(s) && has_finding(s, "SKEIN_SHUTDOWN_IGNORED"));
+    send_for_hosts(s, "drain", HV4);
+    EXPECT_WITHIN(s, MINUTE, all_count_vms(s, HV4) == 0);
+    ha_user_shuts_down(s, 0);
+    EXPECT_WITHIN(s, MINUTE, !has_finding(s, "SKEIN_SHUTDOWN_IGNORED"));
+}
+
 /* ---- migrations ---- */
 
 static void migrations_of_reverted_policy(struct sim *s)
@@ -256,6 +299,9 @@ const struct all_scenario all_policy_scenarios[] = {
     {"policy-ends-while-host-is-dead", 4, "ha", "44", .play = policy_ends_while_host_is_dead},
     {"host-fails-during-shutdown", 4, "ha", "44", .play = host_fails_during_shutdown},
     {"start-with-virsh-wins", 4, "", "44", .play = start_with_virsh_wins},
+    {"booting-guest-is-asked-again", 4, "", "44", .play = booting_guest_is_asked_again},
+    {"deaf-guest-is-drained", 4, "", "44", .play = deaf_guest_is_drained},
+    {"deaf-guest-delays-only-itself", 4, "", "44", .play = deaf_guest_delays_only_itself},
     {"start-for-a-time", 4, "", "44", .play = start_for_a_time},
     {"stopped-vm-moves-with-virsh", 4, "", "44", .play = stopped_vm_moves_with_virsh},
     {"migrations-of-reverted-policy", 4, "", "44444", .play = migrations_of_reverted_policy,

@@ -60,6 +60,7 @@ struct ha_sim_vm {
     bool shutdown_noticed;    /* the voters have recorded that */
     bool start_requested;     /* a user has tried to start it since */
     bool is_stopping;         /* the guest has received Skein's request to shut down */
+    msec deaf_until;          /* it ignores such requests until then */
     unsigned restarts;        /* by Skein */
     unsigned crashes;         /* of its process, and panics */
     unsigned host_failures;   /* of hosts that had the VM, or may have been starting it */

@@ -367,6 +367,10 @@ static void request_shutdown(struct sim *s, int host, int vm, struct err *err)
         err_set(err, ERR_CONFLICT, "a job is running on the VM");
     if (err->code != ERR_OK || s->ha->vms[vm].is_stopping)
         return;
+    if (s->now < s->ha->vms[vm].deaf_until) {
+        SIM_TRACE(s, "%s ignores the request to shut down", s->vm_names[vm]);
+        return;
+    }
     s->ha->vms[vm].is_stopping = true;
     struct later *l = sim_later(s, sim_between(s, 100, HA_GUEST_STOP_MS), -1, guest_stops);
     l->a = (uint64_t)vm;

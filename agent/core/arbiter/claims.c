@@ -1,5 +1,6 @@
 #include "agent/core/arbiter/claims.h"
 
+#include "agent/core/arbiter/shutdowns.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/state/backoff.h"
 #include "proto/json_write.h"
@@ -147,14 +148,26 @@ void claims_keep_vms(struct fleet_model *fleet, const struct plan *p, json_t *uu
                                            "enforcement", "must", "vms", uuids));
 }
 
+static bool has_lingering_shutdown(const struct arbiter *a, const struct plan *p,
+                                   const struct plan_move *subject)
+{
+    FOR_EACH_ITEM_OF_SUBJECT (item, p, subject)
+        if (shutdown_lingers(item, a->s->now.wall))
+            return true;
+    return false;
+}
+
 json_t *claims_list_vms(const struct arbiter *a, const struct plan *p, unsigned priority)
 {
     if (!plan_state_running(p->state))
         return NULL;
-    bool goes_first = arbiter_get_priority(a, p->body) <= priority && can_proceed(a, p);
+    bool is_less_urgent = arbiter_get_priority(a, p->body) > priority;
+    bool goes_first = !is_less_urgent && can_proceed(a, p);
     json_t *uuids = json_array();
     for (const struct plan_move *m = p->body->moves; m < p->body->moves + p->body->n_moves; m++) {
         if (plan_move_is_power(m) || plan_body_next_of_subject(p->body, m, NULL) != m)
+            continue;
+        if (is_less_urgent && has_lingering_shutdown(a, p, m))
             continue;
         if (has_open_action(p, m, goes_first))
             json_array_append_new(uuids, json_string(m->uuid));

@@ -2,6 +2,7 @@
 
 #include "agent/core/arbiter/claims.h"
 #include "agent/core/arbiter/scopes.h"
+#include "agent/core/arbiter/shutdowns.h"
 #include "agent/core/base/timer.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/model/snapshot.h"
@@ -276,7 +277,7 @@ int proposal_check_overtaken(const struct arbiter *a, const struct plan *p, stru
     if (work_of(p->body)->never_waits)
         return 0;
     for (struct running_cursor at = {0}; state_next_running_item(a->state, &at);) {
-        if (!plan_item_live(at.item))
+        if (!plan_item_live(at.item) || shutdown_lingers(at.item, a->s->now.wall))
             continue;
         const struct plan_move *wanted = plan_body_next_of_subject(p->body, at.item->move, NULL);
         if (wanted != NULL && !claims_may_follow_power_action(a, p->body, wanted, at.plan))

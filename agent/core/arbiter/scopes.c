@@ -2,6 +2,7 @@
 
 #include "agent/core/arbiter/approval_rules.h"
 #include "agent/core/arbiter/claims.h"
+#include "agent/core/arbiter/shutdowns.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -10,6 +11,12 @@ static bool is_approved_plan_of(const struct plan *p, const char *policy)
 {
     return !plan_state_ended(p->state) && !plan_state_waits(p->state) &&
            strcmp(p->body->policy, policy) == 0;
+}
+
+/* A plan that only waits for slow guests occupies nothing but their VMs. */
+static bool occupies_scope_of(const struct arbiter *a, const struct plan *p, const char *policy)
+{
+    return is_approved_plan_of(p, policy) && !shutdown_plan_lingers(p, a->s->now.wall);
 }
 
 const struct plan *scopes_find_approved_plan(const struct state *state, const char *policy)
@@ -164,7 +171,7 @@ static json_t *list_occupied_drains(const struct arbiter *a)
 {
     json_t *drains = json_object();
     FOR_EACH_PLAN (p, a->state) {
-        if (!is_approved_plan_of(p, a->drain_policy) || occupies_only_its_vms(a, p))
+        if (!occupies_scope_of(a, p, a->drain_policy) || occupies_only_its_vms(a, p))
             continue;
         for (size_t i = 0; i < p->body->n_moves; i++) {
             const char *drain = find_served_drain(a, p, &p->items[i]);
@@ -332,7 +339,7 @@ static bool leaves_other_work(const struct arbiter *a, const struct plan *p)
 const struct plan *scopes_find_plan_occupying_policy(const struct arbiter *a, const char *policy)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, a->state)
-        if (is_approved_plan_of(p, policy) && !leaves_other_work(a, p) &&
+        if (occupies_scope_of(a, p, policy) && !leaves_other_work(a, p) &&
             !scopes_plan_awaits_shutdown(p))
             return p;
     return NULL;
@@ -356,7 +363,7 @@ const struct plan *scopes_find_occupant(const struct arbiter *a, const struct pl
 {
     unsigned priority = arbiter_get_priority(a, body);
     FOR_EACH_PLAN_NEWEST_FIRST (p, a->state) {
-        if (!is_approved_plan_of(p, body->policy) || arbiter_get_priority(a, p->body) > priority)
+        if (!occupies_scope_of(a, p, body->policy) || arbiter_get_priority(a, p->body) > priority)
             continue;
         if (shares_scope(a, p, body))
             return p;
@@ -369,8 +376,16 @@ void scopes_mark_fleet(const struct arbiter *a, const char *policy, unsigned pri
 {
     if (text_is(a->drain_policy, policy))
         hide_occupied_drains(a, fleet);
+    shutdown_mark_fleet(a, policy, fleet);
     FOR_EACH_PLAN (p, a->state) {
-        if (!is_approved_plan_of(p, policy) || arbiter_get_priority(a, p->body) > priority)
+        if (!is_approved_plan_of(p, policy))
+            continue;
+        /* Whatever its priority, the next plan must not ask the same guests again. */
+        if (shutdown_plan_lingers(p, a->s->now.wall)) {
+            keep_remaining_vms(a, p, fleet);
+            continue;
+        }
+        if (arbiter_get_priority(a, p->body) > priority)
             continue;
         if (occupies_only_its_vms(a, p))
             keep_remaining_vms(a, p, fleet);

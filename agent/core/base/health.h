@@ -282,6 +282,8 @@
       "schedule the drain again, and run: skein order remove @")                                   \
     X(DRAIN_OVERDUE, "warning", "a drain is overdue",                                              \
       "to see which VMs cannot move, run: skein drain --dry-run @")                                \
+    X(SHUTDOWN_IGNORED, "warning", "a guest ignores the request to shut down",                     \
+      "shut @ down from inside the guest; install the QEMU guest agent, or enable ACPI")           \
     X(VM_NOT_STARTED, "warning", "a VM that Skein stopped cannot start again",                     \
       "fix the cause, and Skein tries again; or start the VM yourself: skein vm start VM")
 

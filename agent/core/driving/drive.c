@@ -3,6 +3,7 @@
  * has forgotten, both sides are looked at, and only what they agree on for a while is reported. */
 #include <stdio.h>
 
+#include "agent/core/arbiter/shutdowns.h"
 #include "agent/core/driving/drive_pass.h"
 #include "agent/core/driving/driver.h"
 #include "agent/core/driving/facts.h"
@@ -154,6 +155,8 @@ static void ask_source(const struct drive *v)
         question.target = (Skein__HostCapability *)(uintptr_t)driver_sleeper(v);
         CODEC_SET(&question, withholds_wake, r->stop || is_frozen);
     }
+    if (shutdown_must_give_way(&v->pass->arbiter, v->p, v->i))
+        CODEC_SET(&question, withholds_wake, 1); /* the source then stops asking the guest */
     const Skein__VmRecord *record = ha_vm(state_ha(v->state), v->i->move->uuid);
     if (start && is_restart(v) && record != NULL) {
         question.definition = record->definition;

@@ -210,6 +210,10 @@ struct action {
     msec idle_mono;     /* no job was seen here since, our call having come back; 0: one was */
     bool finished;      /* it was seen moved: only tidying is left */
 
+    /* shutdown */
+    uint64_t repeat_job; /* the repeated request; 0: none is running */
+    msec repeat_mono;    /* when the request is next repeated; 0: never */
+
     /* start */
     char *definition; /* owned; NULL: the VM is defined on this host */
     struct restart restart;
@@ -396,6 +400,7 @@ void restart_keep_vm_defined_if_started(const struct exec *e, struct action *a,
                                         const struct step *s, const struct hv_result *result);
 void restart_end_claim(const struct exec *e, struct action *a);
 
+void vm_note_leader_query(struct action *a, const Skein__StartAction *query);
 extern const struct action_way vm_way;   /* execution/vm.c: shutdown and suspend */
 extern const struct action_way disk_way; /* execution/disk.c: copy-storage */
 

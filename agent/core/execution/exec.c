@@ -261,6 +261,8 @@ static bool answer_known(struct exec *e, struct step *s, const char *from, uint6
     look_for_cancel(e, s, a, start);
     if (a->type == PLAN_WAKE && text_is(from, e->leader))
         power_note_leader_query(a, s, start);
+    if (a->type == PLAN_SHUTDOWN && text_is(from, e->leader))
+        vm_note_leader_query(a, start);
     if (a->state == EXEC_CONFIRM) { /* the newest question gets the answer */
         replace_copy(&a->asker, from);
         a->asked = id;

@@ -2,13 +2,15 @@
  * that can go nowhere, where people ordered that.
  *
  * The guest is asked, never killed: one that does not go down in time runs on, and the action is
- * undone. What became of it shows in the VM's own state, in nothing else; asking twice does no
- * harm, so that an agent that was restarted looks, and asks no more. */
+ * undone. What became of it shows in the VM's own state, in nothing else. An agent that was
+ * restarted looks, and asks no more, because a user may have started the VM again meanwhile. */
 #include <stdio.h>
 
 #include "agent/core/execution/action.h"
 
 #define LOOK_EVERY 1000
+/* A guest that is still booting misses the request to shut down, so the request is repeated. */
+#define REPEAT_MS 10000
 
 static bool is_suspend(const struct action *a)
 {
@@ -36,6 +38,29 @@ static void begin(struct exec *e, struct action *a, struct step *s)
     action_set_running(e, a, s, "the VM runs on this host");
     a->migrate = action_job(a, s, is_suspend(a) ? HV_SUSPEND : HV_SHUTDOWN);
     a->migrating = true;
+    a->repeat_mono = is_suspend(a) ? 0 : s->now.mono + REPEAT_MS;
+}
+
+/* The job has no plan, because skein-hostd accepts a plan only once. */
+static void repeat_request_if_due(struct action *a, struct step *s)
+{
+    if (a->repeat_mono == 0 || s->now.mono < a->repeat_mono)
+        return;
+    if (a->migrating || a->repeat_job != 0)
+        return;
+    struct hv_job job = {
+        .kind = HV_SHUTDOWN, .move = a->move, .begin_by_mono = s->now.mono + REPEAT_MS};
+    a->repeat_job = effect_job(s, OWNER_EXEC, &job);
+    a->repeat_mono = s->now.mono + REPEAT_MS;
+}
+
+void vm_note_leader_query(struct action *a, const Skein__StartAction *query)
+{
+    if (!query->withholds_wake || action_is_terminal(a) || a->outcome.code != ERR_OK)
+        return;
+    if (action_has_started(a))
+        err_set(&a->outcome, ERR_CANCELLED,
+                "%s has not shut down yet, and other work cannot wait for it", a->record->vm);
 }
 
 /* Before the order. */
@@ -96,6 +121,8 @@ static void seen_after(struct action *a, struct step *s, const struct hv_seen *s
         runs_on(a, s);
     } else if (a->state == EXEC_RUNNING && over && !a->migrating) {
         settle(a, s, a->outcome.code != ERR_OK ? a->outcome.msg : "the action has timed out");
+    } else if (a->state == EXEC_RUNNING && !over && seen->state == SKEIN__VM_STATE__VM_RUNNING) {
+        repeat_request_if_due(a, s);
     }
 }
 
@@ -160,6 +187,10 @@ static bool vm_hv(struct exec *e, struct action *a, struct step *s, const struct
         a->migrating = false;
         if (!action_is_terminal(a) && !well && a->abort_mono == 0)
             a->outcome = result->err;
+        return true;
+    }
+    if (a->repeat_job != 0 && a->repeat_job == result->job) {
+        a->repeat_job = 0; /* if it has failed, the first request still stands */
         return true;
     }
     if (a->progress_job != 0 && a->progress_job == result->job) {

@@ -54,6 +54,9 @@ static size_t collect(const struct state *st, msec wall, struct ending **ret)
                 continue;
             if (text_is(r->cause, CAUSE_HOST_AWAY))
                 continue; /* the failure of a host says nothing about the VM */
+            /* Only that policy pauses (arbiter/shutdowns.h), and the VM may still migrate. */
+            if (p->body->vm_power && text_is(r->cause, CAUSE_SHUTDOWN_IGNORED))
+                continue;
             ARRAY_APPEND(*ret, n, cap, (struct ending){p->items[k].move, r});
         }
     return n;
@@ -215,6 +218,9 @@ void breaker_read(const struct state *st, msec wall, struct breaker *ret)
                          plan_action_ended(r->state) && (msec)r->ended_at_ms > since;
             /* A broken BMC must not stop the migrations that relieve the other hosts. */
             if (!ended || is_postdated(r, wall) || plan_move_is_power(p->items[k].move))
+                continue;
+            /* Neither must guests that ignore a shutdown. */
+            if (text_is(r->cause, CAUSE_SHUTDOWN_IGNORED))
                 continue;
             if (r->state != FAILED && r->state != NEEDS_OPERATOR) {
                 ret->ended++;

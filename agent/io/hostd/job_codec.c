@@ -168,7 +168,9 @@ static unsigned choose_operation(const struct hv_job *job)
             return HOSTD_OP(START);
         return job->command != NULL ? HOSTD_OP(CLUSTER_START) : HOSTD_OP(DEFERRED_START);
     case HV_SHUTDOWN:
-        return job->action != NULL ? HOSTD_OP(SHUTDOWN) : HOSTD_OP(CLUSTER_SHUTDOWN);
+        if (job->action != NULL)
+            return HOSTD_OP(SHUTDOWN);
+        return job->command != NULL ? HOSTD_OP(CLUSTER_SHUTDOWN) : HOSTD_OP(REPEAT_SHUTDOWN);
     case HV_STANDBY:
         return job->power_off ? HOSTD_OP(POWER_OFF) : HOSTD_OP(STANDBY);
     case HV_DISK_TIDY:

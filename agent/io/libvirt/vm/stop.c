@@ -25,6 +25,19 @@ static int request_shutdown(virDomainPtr dom)
     return virDomainShutdown(dom); /* not every driver has the flag */
 }
 
+/* With <on_poweroff>restart</on_poweroff>, libvirt turns a shutdown into a reboot. The change lasts
+ * until the VM is off, and does not touch its definition. */
+static int prevent_restart(virDomainPtr dom)
+{
+    if (virDomainSetLifecycleAction(dom, VIR_DOMAIN_LIFECYCLE_POWEROFF,
+                                    VIR_DOMAIN_LIFECYCLE_ACTION_DESTROY,
+                                    VIR_DOMAIN_AFFECT_LIVE) == 0)
+        return 0;
+    /* The driver lacks the call, or the guest is no longer running. */
+    int code = virGetLastErrorCode();
+    return code == VIR_ERR_NO_SUPPORT || code == VIR_ERR_OPERATION_INVALID ? 0 : -1;
+}
+
 /* Shuts down or saves a VM, which must be running and persistent. */
 static int stop(struct hypervisor *hv, const char *uuid, bool saves, struct err *err)
 {
@@ -45,6 +58,8 @@ static int stop(struct hypervisor *hv, const char *uuid, bool saves, struct err 
         return -(int)err->code;
     if (saves && virDomainManagedSave(call.dom, VIR_DOMAIN_SAVE_RUNNING) < 0)
         return libvirt_error(err, "saving VM %s", uuid);
+    if (!saves && prevent_restart(call.dom) < 0)
+        return libvirt_error(err, "setting on_poweroff of VM %s to destroy", uuid);
     if (!saves && request_shutdown(call.dom) < 0)
         return libvirt_error(err, "asking VM %s to shut down", uuid);
     return 0;

@@ -241,6 +241,18 @@ static void a_standing_order_stops_no_vm_and_stays_revoked(void **state _unused_
     refused(RUN(.kind = HV_MIGRATE, .action = action), ERR_DENIED, "0 of 1");
 }
 
+static void only_a_recent_shutdown_is_repeated(void **state _unused_)
+{
+    refused(RUN(.kind = HV_SHUTDOWN), ERR_DENIED, "no approved plan");
+    assert_ok(RUN(.kind = HV_SHUTDOWN, .action = plan("drain", STOPS, ORDER)), &err);
+    wall += HOUR / 6;
+    assert_ok(RUN(.kind = HV_SHUTDOWN), &err);
+    wall += HOUR / 6;
+    refused(RUN(.kind = HV_SHUTDOWN), ERR_EXPIRED, "is over");
+    assert_ok(RUN(.kind = HV_ADMIT, .action = plan("balance", ARRIVES, ORDER)), &err);
+    refused(RUN(.kind = HV_SHUTDOWN), ERR_DENIED, "does not include this job");
+}
+
 static void a_shipped_policy_cannot_pose_as_a_drain(void **state _unused_)
 {
     assert_ok(RUN(.kind = HV_SHUTDOWN, .action = plan("drain", STOPS, ORDER)), &err);
@@ -579,6 +591,7 @@ int main(void)
         TEST(an_action_is_finished_after_its_approval_has_expired),
         TEST(a_disk_move_deletes_only_its_own_files),
         TEST(a_standing_order_stops_no_vm_and_stays_revoked),
+        TEST(only_a_recent_shutdown_is_repeated),
         TEST(a_shipped_policy_cannot_pose_as_a_drain),
         TEST(a_standing_order_keeps_its_hourly_limit),
         TEST(a_restart_without_a_seal_is_not_privileged),

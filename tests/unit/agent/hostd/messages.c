@@ -68,6 +68,10 @@ static void select_operation(struct hv_job *job, unsigned number)
     job->ends_standby = number == HOSTD_OP(WAKE_VOTER);
     if (job->fence != NULL)
         job->fence->op = operation_find(number)->fence;
+    if (number == HOSTD_OP(REPEAT_SHUTDOWN)) {
+        skein__start_action__free_unpacked(TAKE_PTR(job->action), NULL);
+        skein__vote__free_unpacked(TAKE_PTR(job->command), NULL);
+    }
     if (number == HOSTD_OP(DEFINE_AND_START))
         replace_copy(&job->definition, "<domain/>");
 }

@@ -88,13 +88,28 @@ static void a_vm_that_does_not_listen_runs_on(void **state)
     run(&t.w, 5000);
     const struct action *a = the_action(&t);
     assert_int_equal(a->state, EXEC_RUNNING);
+    assert_int_equal(t.w.stops_asked, 1);
     run(&t.w, t.w.hosts[0].conf.action_timeout + 60000);
     a = the_action(&t);
     assert_int_equal(a->state, EXEC_UNDONE);
     assert_string_equal(a->record->code, "TIMEOUT");
     assert_non_null(strstr(a->record->evidence, "running"));
-    assert_int_equal(t.w.stops_asked, 1);
+    msec timeout = t.w.hosts[0].conf.action_timeout;
+    assert_in_range(t.w.stops_asked, timeout / 12000, timeout / 10000 + 1);
     assert_int_equal(t.w.doms[0][1].state, SKEIN__VM_STATE__VM_RUNNING);
+    attempt_done(&t);
+}
+
+static void a_booting_guest_is_asked_again(void **state _unused_)
+{
+    struct attempt t;
+    stop_init(&t, "shutdown", "shutdown");
+    start(&t);
+    run(&t.w, 5000);
+    t.w.guests_listen = true;
+    run(&t.w, 30000);
+    assert_int_equal(the_action(&t)->state, EXEC_DONE);
+    assert_int_equal(t.w.stops_asked, 2);
     attempt_done(&t);
 }
 
@@ -298,6 +313,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_vm_that_listens_is_stopped),
         cmocka_unit_test(a_vm_that_does_not_listen_runs_on),
+        cmocka_unit_test(a_booting_guest_is_asked_again),
         cmocka_unit_test(a_restart_does_not_ask_twice),
         cmocka_unit_test(a_save_times_out_only_after_its_last_advance),
         cmocka_unit_test(a_vm_that_vanished_needs_an_operator_until_it_is_back),

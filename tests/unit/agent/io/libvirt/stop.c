@@ -21,6 +21,16 @@ int virDomainShutdownFlags(virDomainPtr domain _unused_, unsigned flags)
     return 0;
 }
 
+int virDomainSetLifecycleAction(virDomainPtr domain _unused_, unsigned type, unsigned action,
+                                unsigned flags)
+{
+    function_called();
+    assert_int_equal(type, VIR_DOMAIN_LIFECYCLE_POWEROFF);
+    assert_int_equal(action, VIR_DOMAIN_LIFECYCLE_ACTION_DESTROY);
+    assert_int_equal(flags, VIR_DOMAIN_AFFECT_LIVE);
+    return 0;
+}
+
 static void a_guest_agent_without_a_reply_is_no_failure(void **state _unused_)
 {
     struct hypervisor *hv;
@@ -28,9 +38,11 @@ static void a_guest_agent_without_a_reply_is_no_failure(void **state _unused_)
     assert_ok(
         hypervisor_libvirt_ops.open(&(struct hypervisor_conf){0}, "test:///default", &hv, &err),
         &err);
+    expect_function_call(virDomainSetLifecycleAction);
     expect_function_call(virDomainQemuAgentCommand);
     expect_function_call(virDomainShutdownFlags);
-    assert_ok(libvirt_shutdown(hv, "6695eb01-f6a4-8304-79aa-97f2502e193f", &err), &err);
+    const struct hv_move move = {.uuid = "6695eb01-f6a4-8304-79aa-97f2502e193f"};
+    assert_ok(libvirt_shutdown(hv, &move, &err), &err);
     hv->ops->close(hv);
 }
 
