@@ -232,6 +232,7 @@ static void ask_deaf_guest(struct sim *s, msec deafness)
     close_office(s);
     activate(s, switching_policy);
     EXPECT_WITHIN(s, NOTICED_MS, has_plan_in(s, ALL_PLAN(ONGOING)));
+    run_for(s, 6000); /* the request reaches the guest */
 }
 
 static void booting_guest_is_asked_again(struct sim *s)

@@ -58,16 +58,21 @@ static const struct plan *find_evacuation(const struct state *state, const char 
 static bool describe_plans(const struct progress_context *c, const char *host, bool has_vms,
                            struct progress *ret)
 {
-    bool found = false;
+    bool found = false, found_own = false;
     FOR_EACH_PLAN (p, c->state) {
         bool is_awaited = has_vms && needs_drain_waits_for_plan(c->needs, c->state, host, p);
         if (!is_awaited && !is_at_work(p, host))
             continue;
+        /* Other work on the host must not hide that the drain's own plan needs an approval. */
+        bool is_own = is_awaited || work_kind_of(p->body) == WORK_DRAIN;
+        if (found_own && !is_own)
+            continue;
         struct progress of_plan;
         progress_of_plan(c, p, &of_plan);
-        if (!found || progress_precedes(&of_plan, ret))
+        if (!found || is_own != found_own || progress_precedes(&of_plan, ret))
             *ret = of_plan;
         found = true;
+        found_own = is_own;
     }
     const struct plan *evacuation = has_vms && !found ? find_evacuation(c->state, host) : NULL;
     if (evacuation != NULL)
