@@ -293,9 +293,16 @@ static size_t count_separate_failures(struct plan_item *failures, size_t n)
     return n_separate;
 }
 
-/* docs/reference/health-codes.md, SKEIN_BREAKER_OPEN */
-bool all_is_breaker_open(const struct sim *s)
+static bool is_ordered_by_users(const char *class)
 {
+    return list_has_word("drain restore user rollback drill", ' ', class);
+}
+
+/* docs/reference/health-codes.md, SKEIN_BREAKER_OPEN */
+static bool is_breaker_open_for(const struct sim *s, const char *class)
+{
+    bool counts_policies =
+        !is_ordered_by_users(class) || state_cluster_version(s->witness) < CLUSTER_VERSION_0_8;
     _cleanup_(freep) struct plan_item *failures = NULL;
     size_t n_failed = 0, capacity = 0, n_others = 0;
     msec since = MAX(all_wall(s) - BREAKER_WINDOW_MS, get_breaker_reset(s));
@@ -306,14 +313,19 @@ bool all_is_breaker_open(const struct sim *s)
                 continue;
             if (i->move->type == PLAN_START || i->report->started_at_ms == 0 || get_end(i) <= since)
                 continue;
-            if (state == ALL_ACTION(FAILED) || state == ALL_ACTION(NEEDS_OPERATOR))
-                ARRAY_APPEND(failures, n_failed, capacity, *i);
-            else
+            if (state != ALL_ACTION(FAILED) && state != ALL_ACTION(NEEDS_OPERATOR))
                 n_others++;
+            else if (counts_policies || is_ordered_by_users(p->body->class))
+                ARRAY_APPEND(failures, n_failed, capacity, *i);
         }
     }
     n_failed = count_separate_failures(failures, n_failed);
     return n_failed >= BREAKER_AFTER && n_failed >= n_others;
+}
+
+bool all_is_breaker_open(const struct sim *s)
+{
+    return is_breaker_open_for(s, "optimise");
 }
 
 static bool obeys_breaker(const struct all_work *work)
@@ -361,7 +373,7 @@ bool all_may_migrate(const struct sim *s, const struct all_work *work)
         return false;
     if (all_gates_close_host(s, work->class, vm, host) || has_unknown_place(s, vm))
         return false;
-    if (all_is_backing_off(s, work) || (obeys_breaker(work) && all_is_breaker_open(s)))
+    if (all_is_backing_off(s, work) || (obeys_breaker(work) && is_breaker_open_for(s, work->class)))
         return false;
     return !all_is_held_up(s, work);
 }

@@ -205,7 +205,24 @@ static msec get_reset_time(const struct state *st)
     return MIN(at, (msec)settings_vote(state_settings(st), BREAKER_RESET_KEY)->at_ms);
 }
 
-void breaker_read(const struct state *st, msec wall, struct breaker *ret)
+/* Returns true if users order this kind of work. A policy begins all other work by itself. */
+static bool is_ordered_by_users(enum work_kind kind)
+{
+    return kind == WORK_DRAIN || kind == WORK_RESTORE ||
+           work_get(kind)->approval == APPROVAL_REQUEST;
+}
+
+/* A policy may keep choosing VMs that cannot migrate, which says little about a user's drain. */
+static bool failures_count_against(const struct state *st, const struct plan *p,
+                                   enum work_kind kind)
+{
+    if (state_cluster_version(st) < CLUSTER_VERSION_0_8 || !is_ordered_by_users(kind))
+        return true;
+    return is_ordered_by_users(work_kind_of(p->body));
+}
+
+static void read_for_work(const struct state *st, enum work_kind kind, msec wall,
+                          struct breaker *ret)
 {
     size_t n_failures = 0, cap = 0;
     _cleanup_(freep) struct ending *failures = NULL;
@@ -226,6 +243,8 @@ void breaker_read(const struct state *st, msec wall, struct breaker *ret)
                 ret->ended++;
                 continue;
             }
+            if (!failures_count_against(st, p, kind))
+                continue;
             ARRAY_APPEND(failures, n_failures, cap, (struct ending){p->items[k].move, r});
             ret->last_failure = MAX(ret->last_failure, (msec)r->ended_at_ms);
         }
@@ -239,12 +258,17 @@ void breaker_read(const struct state *st, msec wall, struct breaker *ret)
                              state_timer(st, BREAKER_WINDOW_MS));
 }
 
+void breaker_read(const struct state *st, msec wall, struct breaker *ret)
+{
+    read_for_work(st, WORK_OPTIMISE, wall, ret);
+}
+
 int breaker_check(const struct state *st, enum work_kind kind, msec wall, struct err *err)
 {
     struct breaker b;
     if (work_get(kind)->passes_breaker)
         return 0;
-    breaker_read(st, wall, &b);
+    read_for_work(st, kind, wall, &b);
     if (!b.open)
         return 0;
     return err_set(err, ERR_UNAVAILABLE,

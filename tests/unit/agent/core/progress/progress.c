@@ -4,6 +4,7 @@
 #include "agent/core/api/progress.h"
 #include "agent/core/leader/shutdown_proof.h"
 #include "agent/core/progress/drains.h"
+#include "agent/core/state/backoff.h"
 #include "agent/core/state/hosts.h"
 #include "proto/json_read.h"
 #include "tests/lib/rules.h"
@@ -174,9 +175,9 @@ static void a_drain_names_the_circuit_breaker(void **state _unused_)
 {
     WITH_PROGRESS(5);
     w.faults.failure = 100;
-    for (int vm = 0; vm < VMS; vm++) {
+    for (int vm = 0; vm < BREAKER_FAILURES; vm++) {
         const struct test_move move = {0, vm, host_names[vm % 2], host_names[2 + vm / 2 % 2]};
-        const struct plan *p = add_approved_plan(&w, "beta", WORK_EMERGENCY, &move, 1);
+        const struct plan *p = add_approved_plan(&w, "beta", WORK_DRAIN, &move, 1);
         RUN_UNTIL(&w, 2 * MINUTE, plan_state_ended(p->state));
     }
     expect_obstacle(&w, drain_with_plan(&w), "waiting", "breaker", "circuit breaker is open",

@@ -1,4 +1,5 @@
 /* What failed lately: back-off, the circuit breaker; and what is put back: rollbacks. */
+#include "tests/lib/cluster_version.h"
 #include "tests/lib/test.h"
 
 #include "agent/core/state/backoff.h"
@@ -17,6 +18,7 @@ struct fixture {
     const char *cause; /* of each ending, or NULL */
     int nonce;
     struct err err;
+    const char *class; /* of the next plans; NULL: optimise */
 };
 
 static int apply(struct fixture *f, Skein__Entry *e)
@@ -71,7 +73,8 @@ static struct plan *newest(const struct fixture *f)
 static struct plan *running(struct fixture *f, const struct test_move *m, size_t n, bool rollback)
 {
     size_t len;
-    _cleanup_(freep) char *body = test_body("p", "optimise", ++f->seed, NULL, m, n, &len);
+    const char *class = f->class != NULL ? f->class : "optimise";
+    _cleanup_(freep) char *body = test_body("p", class, ++f->seed, NULL, m, n, &len);
     assert_ok(apply(f, test_put(f->now, body, len, NULL, NULL)), &f->err);
     struct plan *p = newest(f);
     json_t *vote = test_vote("approve", p->body->digest);
@@ -275,13 +278,32 @@ static void a_reset_closes_the_breaker_only_for_past_failures(void **state _unus
         f.now += 1000;
         for (int vm = 0; vm < BREAKER_FAILURES; vm++)
             moved(&f, vm, A(FAILED));
-        assert_err(breaker_check(f.st, WORK_DRAIN, f.now, &f.err), &f.err, ERR_UNAVAILABLE,
+        assert_err(breaker_check(f.st, WORK_SAFETY, f.now, &f.err), &f.err, ERR_UNAVAILABLE,
                    "skein config set breaker.reset_at 2030-");
         json_t *reset = json_pack("{s:s, s:{s:s}}", "type", "config-set", "values",
                                   BREAKER_RESET_KEY, TIME_TEXT(f.now + 60 * MINUTE));
         assert_ok(said(&f, "adam", round == 0 ? TRUST_ADMIN : TRUST_OPERATOR, reset), &f.err);
-        assert_ok(breaker_check(f.st, WORK_DRAIN, f.now, &f.err), &f.err);
+        assert_ok(breaker_check(f.st, WORK_SAFETY, f.now, &f.err), &f.err);
     }
+}
+
+static void only_work_that_users_order_opens_the_breaker_for_a_drain(void **state _unused_)
+{
+    WITH_STATE;
+    test_set_cluster_version(f.st, CLUSTER_VERSION_0_8);
+    for (int vm = 0; vm < 2 * BREAKER_FAILURES; vm++)
+        moved(&f, vm, A(FAILED));
+    assert_err(breaker_check(f.st, WORK_THERMAL, f.now, &f.err), &f.err, ERR_UNAVAILABLE,
+               "10 of 10 migrations failed");
+    assert_ok(breaker_check(f.st, WORK_RESTORE, f.now, &f.err), &f.err);
+
+    f.class = "drain";
+    for (int vm = 0; vm < BREAKER_FAILURES; vm++) {
+        assert_ok(breaker_check(f.st, WORK_DRAIN, f.now, &f.err), &f.err);
+        moved(&f, 100 + vm, A(FAILED));
+    }
+    assert_err(breaker_check(f.st, WORK_DRAIN, f.now, &f.err), &f.err, ERR_UNAVAILABLE,
+               "5 of 5 migrations failed");
 }
 
 /* ---- rollback ---- */
@@ -451,6 +473,7 @@ int main(void)
         cmocka_unit_test(a_failed_move_rests_twice_as_long_each_time),
         cmocka_unit_test(migrations_that_fail_together_count_once),
         cmocka_unit_test(a_reset_closes_the_breaker_only_for_past_failures),
+        cmocka_unit_test(only_work_that_users_order_opens_the_breaker_for_a_drain),
         cmocka_unit_test(the_breaker_opens_on_a_rate_and_closes),
         cmocka_unit_test(a_clock_that_was_ahead_does_not_prolong_a_failure),
         cmocka_unit_test(timers_follow_the_speed_in_the_log),
