@@ -6,6 +6,7 @@
 #include "agent/core/arbiter/shutdowns.h"
 #include "agent/core/driving/drive_pass.h"
 #include "agent/core/driving/driver.h"
+#include "agent/core/driving/evidence.h"
 #include "agent/core/driving/facts.h"
 #include "agent/core/driving/wake_proof.h"
 #include "agent/core/orders/freeze.h"
@@ -103,21 +104,6 @@ static bool is_restart(const struct drive *v)
     return v->i->move->definition_digest != NULL;
 }
 
-/* Returns true if the permit was issued by a clock that was ahead. */
-static bool is_postdated(const struct drive *v)
-{
-    return (msec)v->i->permit->issued_at_ms >
-           v->s->now.wall + v->driver->term->conf->clock_skew_limit;
-}
-
-static bool permit_expired(const struct drive *v)
-{
-    if (is_restart(v) || is_postdated(v))
-        return v->s->now.mono - v->run->permit_since >= v->driver->term->conf->permit_lifetime;
-    return v->s->now.wall >=
-           (msec)v->i->permit->expires_at_ms + v->driver->term->conf->clock_skew_limit;
-}
-
 /* A host gets a large plan with its first request, and again only if it asks for it. */
 static void add_body_if_needed(const struct drive *v, Skein__StartAction *question)
 {
@@ -139,7 +125,8 @@ static void ask_source(const struct drive *v)
         return;
     bool is_urgent = is_restart(v) && plan_item_state(v->i) == PERMITTED;
     r->next_ask = v->s->now.mono + (is_urgent ? RESTART_RESEND_MS : LEADER_RESEND_MS);
-    bool start = plan_item_state(v->i) == PERMITTED && !r->stop && !permit_expired(v) &&
+    bool start = plan_item_state(v->i) == PERMITTED && !r->stop &&
+                 !evidence_permit_has_expired(v) &&
                  (is_restart(v) || v->s->now.wall < (msec)v->i->permit->expires_at_ms) &&
                  v->p->state == SKEIN__PLAN_STATE__PLAN_ONGOING;
     Skein__StartAction question = SKEIN__START_ACTION__INIT;
@@ -171,7 +158,7 @@ static void ask_source(const struct drive *v)
     }
     r->asked[r->n_asked++ % LEADER_ASKED] =
         (struct asked){.token = effect_request(v->s, OWNER_LEADER, driver_actor(v->i), &request),
-                       .final = !start && permit_expired(v)};
+                       .final = !start && evidence_permit_has_expired(v)};
 }
 
 static uint64_t look_at(const struct drive *v, const char *host)
@@ -186,11 +173,6 @@ static uint64_t look_at(const struct drive *v, const char *host)
     return effect_request(v->s, OWNER_LEADER, host, &request);
 }
 
-static bool source_silent(const struct drive *v)
-{
-    return v->s->now.mono - v->run->answered >= LEADER_SILENT_MS;
-}
-
 /* Is nothing of it ever defined on disk? Then its arrival shows in its running alone. Only its
  * source can tell: at the destination it may be that its definition has not arrived. */
 static void note_transient(const struct drive *v)
@@ -201,44 +183,18 @@ static void note_transient(const struct drive *v)
         v->run->transient = !vm->persistent;
 }
 
-/* Of a VM that stays where it is there is one side. */
-static int in_place_agreement(const struct drive *v)
-{
-    const struct side *at = &v->run->from;
-    if (!at->known || (!at->present && v->i->move->type != PLAN_START) || at->job)
-        return UNDECIDED;
-    if (v->i->move->type == PLAN_START ? at->present && at->running
-                                       : !at->running && plan_move_stops(v->i->move))
-        return (int)SUCCEEDED;
-    return !source_silent(v) && permit_expired(v) ? (int)FAILED : UNDECIDED;
-}
-
-/* What both sides show, when they show one thing. */
+/* Returns the result that the hosts show at the moment, or UNDECIDED. */
 static int agreement(const struct drive *v)
 {
-    const struct side *from = &v->run->from, *to = &v->run->to;
-    if (plan_move_is_power(v->i->move))
-        return driver_power_agreement(v);
-    if (plan_move_is_in_place(v->i->move))
-        return in_place_agreement(v);
-    if (driver_runs_elsewhere(v->s, v->view, v->i->move) != NULL)
-        return (int)FAILED;
-    bool arrived = to->known && to->present && to->running && !to->job &&
-                   (to->persistent || v->run->transient);
-    bool left = source_silent(v) || (from->known && !(from->present && from->running));
-    if (arrived && left)
-        return (int)SUCCEEDED;
-    /* Running or not: its host may have lost its power. The next attempt says which. */
-    bool stayed = from->known && from->present && !from->job;
-    if (stayed && !source_silent(v) && to->known && !to->present && permit_expired(v))
-        return (int)FAILED;
-    return UNDECIDED;
+    const struct outcome *outcome = evidence_decide(v, OUTCOME_WATCHED);
+    return outcome->awaits != NULL ? UNDECIDED : (int)outcome->state;
 }
 
 static void keep_evidence(const struct drive *v, bool succeeded, char *ret, size_t size)
 {
     const struct plan_move *m = v->i->move;
-    const char *why = source_silent(v) ? "source silent" : "the source has no record of the action";
+    const char *why =
+        evidence_source_is_silent(v) ? "source silent" : "the source has no record of the action";
     const int lasted = LEADER_PROOF_MS / 1000;
     if (plan_move_is_power(m))
         snprintf(ret, size, "%s; %s was in the expected power state for %d s", why, m->to, lasted);
@@ -284,15 +240,15 @@ static void observe(const struct drive *v)
 {
     struct run *r = v->run;
     bool sleeps = v->i->move->type == PLAN_STANDBY && agreement(v) == (int)SUCCEEDED;
-    if (!source_silent(v) && !r->lost && !sleeps) {
+    if (!evidence_source_is_silent(v) && !r->lost && !sleeps) {
         r->from.known = r->to.known = false;
         r->agreed = UNDECIDED;
         return;
     }
     if (plan_item_state(v->i) != UNKNOWN && !sleeps)
         driver_found(v, UNKNOWN, ERR_UNKNOWN,
-                     source_silent(v) ? "the source is not responding"
-                                      : "the source has no record of the action",
+                     evidence_source_is_silent(v) ? "the source is not responding"
+                                                  : "the source has no record of the action",
                      "");
     if (v->s->now.mono >= r->next_look && !plan_move_is_power(v->i->move)) {
         r->next_look = v->s->now.mono + LEADER_RESEND_MS;
@@ -303,50 +259,25 @@ static void observe(const struct drive *v)
     conclude(v);
 }
 
-/* The source ends an action that stalls, so the leader sets no limit while it receives progress
- * reports. A new leader first waits for the source to find it. */
-static bool may_be_progressing(const struct drive *v)
-{
-    const struct run *r = v->run;
-    return v->s->now.mono - r->permit_since < LEADER_HELD_UP_MS ||
-           (r->progress != NULL &&
-            v->s->now.mono - r->progress_at < timer_timeout(&v->s->now, LEADER_UNKNOWN_MS));
-}
-
 /* Returns true if the action has had no result and no progress for so long that it needs an
  * operator. */
-static bool overdue(const struct drive *v)
+static bool overdue(const struct drive *v, msec limit)
 {
     msec now = v->s->now.wall;
     const Skein__ActionReport *r = v->i->report;
     if (work_kind_of(v->p->body) == WORK_RECOVERY)
-        return v->s->now.mono - v->run->permit_since >= LEADER_UNKNOWN_MS;
-    if (may_be_progressing(v))
+        return v->s->now.mono - v->run->permit_since >= limit;
+    if (evidence_may_be_progressing(v))
         return false;
-    if (v->i->move->type == PLAN_WAKE && !source_silent(v))
+    if (v->i->move->type == PLAN_WAKE && !evidence_source_is_silent(v))
         return false; /* the host that sends the command has its own time limit */
     if (plan_item_state(v->i) == UNKNOWN &&
-        now - (msec)r->ended_at_ms >= timer_timeout(&v->s->now, LEADER_UNKNOWN_MS))
+        now - (msec)r->ended_at_ms >= timer_timeout(&v->s->now, limit))
         return true;
-    if (v->i->move->type == PLAN_COPY_STORAGE && !source_silent(v))
+    if (v->i->move->type == PLAN_COPY_STORAGE && !evidence_source_is_silent(v))
         return false;
     msec allowed = MAX(v->driver->term->conf->action_timeout, 4 * v->i->move->slow_estimate_ms);
-    return now - (msec)v->i->permit->issued_at_ms >= allowed + 2 * LEADER_UNKNOWN_MS;
-}
-
-/* Its source has long been away, nothing of the VM is at the destination, and others wait: what the
- * source knows counts whenever it comes back. */
-static bool given_up(const struct drive *v, char *ret, size_t size)
-{
-    const struct plan_move *m = v->i->move;
-    const struct side *to = &v->run->to;
-    bool in_place = plan_move_is_in_place(m);
-    if (plan_item_state(v->i) != UNKNOWN || !source_silent(v) || plan_move_is_power(m) ||
-        (!in_place && (!to->known || to->present)) || !driver_holds_up_others(v))
-        return false;
-    snprintf(ret, size, "%s became unreachable during the action%s%s", m->from,
-             in_place ? "" : ", and the VM is not on ", in_place ? "" : m->to);
-    return true;
+    return now - (msec)v->i->permit->issued_at_ms >= allowed + 2 * limit;
 }
 
 /* The source waits much longer for a silent host or hypervisor, and reports the outcome later. */
@@ -364,7 +295,7 @@ static bool outcome_cannot_be_awaited(const struct drive *v)
         return m->type == PLAN_MIGRATE && driver_outcome_holds_up_plan(v);
     /* Without the source, only a VM that is arriving or running can settle the outcome. */
     bool is_arriving = v->run->to.known && v->run->to.job;
-    if (source_silent(v))
+    if (evidence_source_is_silent(v))
         return !is_arriving && agreement(v) == UNDECIDED && driver_holds_up_others(v);
     msec idle = v->s->now.mono - MAX(v->run->permit_since, v->run->progress_at);
     return idle >= CANCELLATION_MS && !is_within(v->s->now.wall, v->p->changed_at, CANCELLATION_MS);
@@ -409,20 +340,6 @@ static bool waker_has_failed(const struct drive *v)
         xasprintf("%s became unreachable while it woke %s", waker, v->i->move->to);
     bool retries = is_requested && driver_may_return(v->p, v->i);
     driver_found_cause(v, retries ? PENDING : FAILED, ERR_UNAVAILABLE, CAUSE_HOST_AWAY, why, "");
-    return true;
-}
-
-/* A host enters standby only after the voters have recorded its announcement. */
-static bool host_failed_before_standby(const struct drive *v)
-{
-    const char *host = v->i->move->to;
-    if (v->i->move->type != PLAN_STANDBY || !source_silent(v) || !permit_expired(v))
-        return false;
-    const Skein__HostStatus *status = state_host_status(v->state, host);
-    if (status == NULL || status->phase != HOST_PHASE(UNKNOWN) || may_be_progressing(v))
-        return false;
-    _cleanup_(freep) char *why = xasprintf("%s became unreachable before it entered standby", host);
-    driver_found_cause(v, FAILED, ERR_UNAVAILABLE, CAUSE_HOST_AWAY, why, "");
     return true;
 }
 
@@ -479,26 +396,34 @@ static bool restart_has_failed(const struct drive *v)
     return true;
 }
 
+/* Returns true if the evidence or the time limit has ended the action. */
+static bool settle(const struct drive *v)
+{
+    bool is_undecided = plan_item_state(v->i) == UNKNOWN;
+    const struct outcome *outcome =
+        evidence_decide(v, is_undecided ? OUTCOME_UNDECIDED : OUTCOME_PERMITTED);
+    if (outcome->awaits == NULL) {
+        evidence_report(v, outcome);
+        return true;
+    }
+    if (!overdue(v, outcome->limit_ms) && !outcome_cannot_be_awaited(v))
+        return false;
+    _cleanup_(freep) char *why =
+        xasprintf("the outcome could not be determined in time, for lack of %s", outcome->awaits);
+    driver_found(v, NEEDS_OPERATOR, ERR_UNKNOWN, why, "");
+    return true;
+}
+
 static void drive_live(const struct drive *v)
 {
-    char why[2 * HV_NAME_MAX + 64];
     note_permit(v);
     note_transient(v);
-    if (wake_is_forbidden(v))
+    evidence_note_arrival(v);
+    if (wake_is_forbidden(v) || waker_has_failed(v) || policy_wake_is_overdue(v))
         return;
-    if (facts_settle_action(v) || restart_has_failed(v) || waker_has_failed(v) ||
-        policy_wake_is_overdue(v) || host_failed_before_standby(v))
+    if (restart_has_failed(v) || settle(v))
         return;
-    if (given_up(v, why, sizeof why)) {
-        driver_found_cause(v, NEEDS_OPERATOR, ERR_UNAVAILABLE, CAUSE_HOST_AWAY, why, "");
-        return;
-    }
-    if (overdue(v) || outcome_cannot_be_awaited(v)) {
-        driver_found(v, NEEDS_OPERATOR, ERR_UNKNOWN,
-                     "the outcome of the migration could not be determined in time", "");
-        return;
-    }
-    if (v->run->not_started && permit_expired(v)) {
+    if (v->run->not_started && evidence_permit_has_expired(v)) {
         const char *host;
         enum vm_place place = plan_move_is_power(v->i->move) || v->i->move->type == PLAN_START
                                   ? PLACE_SOURCE
@@ -514,6 +439,20 @@ static void drive_live(const struct drive *v)
 }
 
 /* ---- plans ---- */
+
+void driver_revisit(struct driver *driver, struct step *s, const struct view *view,
+                    const struct state *state, const struct plan *p)
+{
+    for (const struct plan_item *item = p->items; item < p->items + p->body->n_moves; item++) {
+        if (plan_item_state(item) != NEEDS_OPERATOR)
+            continue;
+        const struct drive v = {
+            .driver = driver, .s = s, .view = view, .state = state, .p = p, .i = item};
+        const struct outcome *outcome = evidence_decide(&v, OUTCOME_LATE);
+        if (outcome->state != NEEDS_OPERATOR)
+            evidence_report(&v, outcome);
+    }
+}
 
 /* A command that follows the plan must find each VM on its destination. */
 static bool awaits_host_reports(const struct step *s, const struct view *view, const struct plan *p)

@@ -1,4 +1,4 @@
-/* facts.h - ends an action as soon as its outcome is certain, without waiting for a timeout.
+/* facts.h - what the driver knows for certain about hosts.
  *
  * Silence is no such fact. A host counts as off only if a fence agent or an operator has proven it.
  */
@@ -10,10 +10,8 @@
 bool facts_host_is_off(const struct view *view, const struct state *state, const char *host);
 /* Returns true if another plan has migrated the VM to this host since that time (wall). */
 bool facts_vm_was_taken_to(const struct drive *v, const char *host, msec since);
-/* Proposes the result of an unfinished action if a fact decides it, and then returns true. */
-bool facts_settle_action(const struct drive *v);
-/* Does the same for an action that needs an operator. v->run may be NULL. */
-bool facts_settle_late(const struct drive *v);
+/* Cancels an action without a permit if one of its hosts is off or removed, and returns true. */
+bool facts_cancel_if_host_is_gone(const struct drive *v);
 
 bool facts_host_is_reachable(const struct drive *v, const char *host);
 bool facts_hypervisor_works(const struct drive *v, const char *name);

@@ -477,7 +477,7 @@ void driver_drive_pending(const struct drive *v)
     struct err err;
     v->run->limit = NULL;
     v->run->is_ready = false;
-    if (driver_action_busy(v) || facts_settle_action(v))
+    if (driver_action_busy(v) || facts_cancel_if_host_is_gone(v))
         return;
     if (check_earlier_steps(v, &err) < 0 || check_relief_can_wait(v, &err) < 0) {
         driver_found(v, CANCELLED, err.code, err.msg, "");

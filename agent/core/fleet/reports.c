@@ -185,9 +185,8 @@ msec reports_since_wall(const struct step *s, msec wall)
     return sat_sub(s->now.mono, sat_sub(s->now.wall, wall)) + 1;
 }
 
-/* Sets *ret_vm if the answer is yes. */
-static enum tri find_vm(const struct view_host *host, const struct step *s, const char *uuid,
-                        msec since, const Skein__VmDetail **ret_vm)
+enum tri reports_find_vm(const struct view_host *host, const struct step *s, const char *uuid,
+                         msec since, const Skein__VmDetail **ret_vm)
 {
     const struct host_evidence *e = evidence_of(host);
     if (!reports_are_current(host, s) || e->listed_mono < since)
@@ -202,14 +201,14 @@ enum tri reports_has_vm(const struct view_host *host, const struct step *s, cons
                         msec since)
 {
     const Skein__VmDetail *vm = NULL;
-    return find_vm(host, s, uuid, since, &vm);
+    return reports_find_vm(host, s, uuid, since, &vm);
 }
 
 enum tri reports_has_active_vm(const struct view_host *host, const struct step *s, const char *uuid,
                                msec since)
 {
     const Skein__VmDetail *vm = NULL;
-    enum tri has_vm = find_vm(host, s, uuid, since, &vm);
+    enum tri has_vm = reports_find_vm(host, s, uuid, since, &vm);
     if (has_vm != TRI_YES)
         return has_vm;
     if (!vm->has_state)

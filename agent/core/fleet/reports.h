@@ -66,6 +66,9 @@ msec reports_since_wall(const struct step *s, msec wall);
 /* Does the host have the VM, in any state? Only a current host answers yes or no. */
 enum tri reports_has_vm(const struct view_host *host, const struct step *s, const char *uuid,
                         msec since);
+/* The same, and sets *ret_vm if the answer is yes. */
+enum tri reports_find_vm(const struct view_host *host, const struct step *s, const char *uuid,
+                         msec since, const Skein__VmDetail **ret_vm);
 /* Does the host have the VM in a state other than shut off? */
 enum tri reports_has_active_vm(const struct view_host *host, const struct step *s, const char *uuid,
                                msec since);
