@@ -94,20 +94,6 @@ bool all_share_drain(const struct sim *s, const char *host, const char *other)
     return texts_equal(a->drain, b->drain);
 }
 
-/* A drain or an evacuation also stands for the other VMs of its hosts. */
-static bool concerns(const struct sim *s, const struct plan *p, int vm)
-{
-    int host = ha_running_on(s, vm);
-    for (size_t i = 0; host >= 0 && i < p->body->n_moves; i++) {
-        const char *source = p->body->moves[i].from;
-        if (text_is(p->body->class, "drain") && all_share_drain(s, s->hosts[host].name, source))
-            return true;
-        if (p->body->emergency && text_is(s->hosts[host].name, source))
-            return true;
-    }
-    return all_find_open_action(s, p, vm) != NULL;
-}
-
 static bool is_own_plan(const struct plan *p, const struct all_work *work)
 {
     return work->plan != NULL ? p == work->plan : text_is(p->body->class, work->class);
@@ -147,8 +133,7 @@ static bool is_unknown_in_room(const struct sim *s, const struct plan_move *earl
     return all_get_room(s, source) == all_get_room(s, sim_host_index(s, wanted->to));
 }
 
-/* An action waits for the earlier steps of its plan, but not for the other actions of its step. A
- * VM that is not in the plan waits for all of it. */
+/* An action waits for the earlier steps of its plan, but not for the other actions of its step. */
 static bool is_delayed_in_plan(const struct sim *s, const struct plan *p,
                                const struct all_work *work)
 {
@@ -156,11 +141,11 @@ static bool is_delayed_in_plan(const struct sim *s, const struct plan *p,
     for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++) {
         if (plan_action_ended(plan_item_state(i)))
             continue;
-        if (own != NULL && i != own && i->move->step >= own->move->step)
+        if (i != own && i->move->step >= own->move->step)
             continue;
         if (all_is_at_work(s, i) || is_claimed(s, p, i->move, work->priority))
             return true;
-        if (own != NULL && i != own && is_unknown_in_room(s, i->move, own->move))
+        if (i != own && is_unknown_in_room(s, i->move, own->move))
             return true;
         if (i->move->type != PLAN_MIGRATE || plan_item_live(i))
             continue;
@@ -175,7 +160,7 @@ bool all_is_held_up(const struct sim *s, const struct all_work *work)
     FOR_EACH_PLAN (p, s->witness) {
         if (!all_plan_is_open(p) || all_get_priority(p->body) < work->priority)
             continue;
-        if (!concerns(s, p, work->vm))
+        if (all_find_open_action(s, p, work->vm) == NULL)
             continue;
         /* Any other work may move the VMs of a plan that waits for a user. */
         if (p->state == ALL_PLAN(PENDING_APPROVAL) || p->state == ALL_PLAN(PAUSED)) {

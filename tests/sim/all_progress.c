@@ -83,8 +83,6 @@ static bool is_policy_allowed(const struct sim *s, const char *policy, const cha
     FOR_EACH_PLAN_NEWEST_FIRST (p, s->witness) {
         if (!text_is(p->body->policy, policy))
             continue;
-        if (p->state == ALL_PLAN(PENDING_APPROVAL))
-            return false;
         if (all_was_turned_down(p) && all_wall(s) - p->changed_at <= 2 * ALL_STEP_MS)
             return false;
         break;

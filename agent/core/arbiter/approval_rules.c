@@ -95,19 +95,6 @@ void approval_rules_add_to_snapshot(const struct arbiter *a, json_t *snapshot)
     }
 }
 
-bool approval_rules_single_out(const struct state *state, const struct plan *p)
-{
-    const struct gate_rules *rules = state_gates(state);
-    const struct gate_facts facts = state_gate_facts(state, p);
-    for (size_t i = 0; rules != NULL && i < rules->n; i++) {
-        const struct gate_rule *rule = &rules->rules[i];
-        bool is_selective = rule->n_tags > 0 || selects_hosts(rule);
-        if (is_selective && gate_rule_concerns(rule, p->body, &facts))
-            return true;
-    }
-    return false;
-}
-
 json_t *approval_rules_list_emergency_windows(const struct arbiter *a)
 {
     const struct gate_rules *rules = state_gates(a->state);

@@ -9,8 +9,6 @@
 
 /* Adds "approval_rules" to the snapshot's decision_state, if drains or emergencies have any. */
 void approval_rules_add_to_snapshot(const struct arbiter *a, json_t *snapshot);
-/* Returns true if a rule that selects only some VMs or hosts applies to the plan. */
-bool approval_rules_single_out(const struct state *state, const struct plan *p);
 /* Returns a new array of the rules whose windows, open or not, apply to an emergency:
  * [{"rule", "hosts"}]. A rule for all hosts has no "hosts". */
 json_t *approval_rules_list_emergency_windows(const struct arbiter *a);

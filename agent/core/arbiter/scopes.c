@@ -1,6 +1,5 @@
 #include "agent/core/arbiter/scopes.h"
 
-#include "agent/core/arbiter/approval_rules.h"
 #include "agent/core/arbiter/claims.h"
 #include "agent/core/arbiter/shutdowns.h"
 #include "proto/base/texts.h"
@@ -81,52 +80,10 @@ static bool has_newer_drain(const struct arbiter *a, const struct plan *p,
            (msec)admin_host(admin, move->from)->since_ms > p->made_at;
 }
 
-/* Returns true if a host of the plan's drains runs a VM for which the plan has no action. */
-static bool leaves_vm_behind(const struct arbiter *a, const struct plan *p)
-{
-    _cleanup_json_ json_t *drains = json_object();
-    _cleanup_json_ json_t *planned = json_object();
-    for (const struct plan_move *m = p->body->moves; m < p->body->moves + p->body->n_moves; m++) {
-        const char *drain = find_drain(a, m->from);
-        if (plan_move_is_power(m) || drain == NULL)
-            continue;
-        json_object_set_new(drains, drain, json_true());
-        json_object_set_new(planned, m->uuid, json_true());
-    }
-    FOR_EACH_VIEW_HOST (host, a->view) {
-        const char *drain = find_drain(a, host->name);
-        if (drain == NULL || json_object_get(drains, drain) == NULL)
-            continue;
-        for (size_t i = 0; i < host->n_vms; i++)
-            if (host->vms[i]->state == SKEIN__VM_STATE__VM_RUNNING &&
-                json_object_get(planned, or_empty(host->vms[i]->uuid)) == NULL)
-                return true;
-    }
-    return false;
-}
-
-/* Returns true if the plan's drain or emergency may have VMs in other groups. */
-static bool may_leave_groups(const struct arbiter *a, const struct plan *p)
-{
-    if (p->body->leaves_groups || p->body->emergency)
-        return true;
-    if (get_scope(a, p->body) != SCOPE_DRAIN)
-        return false;
-    /* A newer command may include hosts that the planner has not considered. */
-    for (size_t i = 0; i < p->body->n_moves; i++)
-        if (has_newer_drain(a, p, &p->body->moves[i]))
-            return true;
-    /* A VM that has found no host may find one before the plan starts. */
-    return p->state == SKEIN__PLAN_STATE__PLAN_APPROVED && leaves_vm_behind(a, p);
-}
-
-/* The plan of a group with approval rules of its own may wait for days (approval_rules.h). It then
- * occupies only its VMs, so that the other groups of its drain or emergency get their plans. */
+/* A VM that must leave its host never waits for a plan that has no action for it. */
 static bool occupies_only_its_vms(const struct arbiter *a, const struct plan *p)
 {
-    if (!may_leave_groups(a, p))
-        return false;
-    return p->state != SKEIN__PLAN_STATE__PLAN_PAUSED && approval_rules_single_out(a->state, p);
+    return p->body->emergency || get_scope(a, p->body) == SCOPE_DRAIN;
 }
 
 /* A restart or a user has moved the VM while its migration was waiting, so that can never run. */
@@ -139,16 +96,22 @@ static bool has_left_source(const struct arbiter *a, const struct plan_item *ite
            !text_is(host->name, item->move->from);
 }
 
+static bool is_remaining(const struct arbiter *a, const struct plan_item *item)
+{
+    if (plan_move_is_power(item->move))
+        return false;
+    if (plan_action_ended(plan_item_state(item)))
+        return claims_awaits_source_report(a, item);
+    return !has_left_source(a, item);
+}
+
 static void keep_remaining_vms(const struct arbiter *a, const struct plan *p,
                                struct fleet_model *fleet)
 {
     json_t *uuids = json_array();
-    for (const struct plan_item *item = p->items; item < p->items + p->body->n_moves; item++) {
-        if (plan_move_is_power(item->move) || plan_action_ended(plan_item_state(item)))
-            continue;
-        if (!has_left_source(a, item) && !json_list_contains(uuids, item->move->uuid))
+    for (const struct plan_item *item = p->items; item < p->items + p->body->n_moves; item++)
+        if (is_remaining(a, item) && !json_list_contains(uuids, item->move->uuid))
             json_array_append_new(uuids, json_string(item->move->uuid));
-    }
     claims_keep_vms(fleet, p, uuids);
 }
 
@@ -166,51 +129,6 @@ static const char *find_served_drain(const struct arbiter *a, const struct plan 
     return is_newer && plan_action_ended(plan_item_state(item)) ? NULL : drain;
 }
 
-/* Returns a new object that maps each drain with an approved plan to that plan's ID. */
-static json_t *list_occupied_drains(const struct arbiter *a)
-{
-    json_t *drains = json_object();
-    FOR_EACH_PLAN (p, a->state) {
-        if (!occupies_scope_of(a, p, a->drain_policy) || occupies_only_its_vms(a, p))
-            continue;
-        for (size_t i = 0; i < p->body->n_moves; i++) {
-            const char *drain = find_served_drain(a, p, &p->items[i]);
-            if (drain != NULL)
-                json_object_set_new(drains, drain, json_string(p->body->id));
-        }
-    }
-    return drains;
-}
-
-/* Returns the ID of the plan that occupies the host's drain, or NULL. */
-static const char *find_drain_plan(const struct arbiter *a, const json_t *occupied,
-                                   const char *host)
-{
-    const char *drain = find_drain(a, host);
-    return drain != NULL ? json_string_value(json_object_get(occupied, drain)) : NULL;
-}
-
-static bool has_unplanned_drain(const struct arbiter *a)
-{
-    _cleanup_json_ json_t *occupied = list_occupied_drains(a);
-    FOR_EACH_VIEW_HOST (host, a->view) {
-        bool needs_plan = find_drain(a, host->name) != NULL && view_active_vm(host) != NULL;
-        if (needs_plan && find_drain_plan(a, occupied, host->name) == NULL)
-            return true;
-    }
-    return false;
-}
-
-static bool shares_drain(const struct arbiter *a, const struct plan *p,
-                         const struct plan_body *body)
-{
-    _cleanup_json_ json_t *occupied = list_occupied_drains(a);
-    for (size_t i = 0; i < body->n_moves; i++)
-        if (text_is(find_drain_plan(a, occupied, body->moves[i].from), p->body->id))
-            return true;
-    return false;
-}
-
 /* Returns true if the plan serves the drain with this ID, or any other drain if `other` is set. */
 static bool serves_drain(const struct arbiter *a, const struct plan *p, const char *id, bool other)
 {
@@ -220,6 +138,48 @@ static bool serves_drain(const struct arbiter *a, const struct plan *p, const ch
             continue;
         if (!has_newer_drain(a, p, p->items[i].move)) /* otherwise it served an earlier drain */
             return true;
+    }
+    return false;
+}
+
+/* A drain that is too large for one plan runs in parts. These run in turn, so that the first
+ * approval covers them all, and none overtakes a canary. drain may be NULL. */
+static bool awaits_earlier_part(const struct arbiter *a, const char *drain)
+{
+    if (drain == NULL)
+        return false;
+    FOR_EACH_PLAN_NEWEST_FIRST (p, a->state)
+        if (p->body->is_cut_to_size && occupies_scope_of(a, p, a->drain_policy) &&
+            serves_drain(a, p, drain, false))
+            return true;
+    return false;
+}
+
+static bool has_drain_action(const struct arbiter *a, const Skein__VmDetail *vm)
+{
+    const struct plan_move subject = {.type = PLAN_MIGRATE, .uuid = vm->uuid};
+    FOR_EACH_PLAN_NEWEST_FIRST (p, a->state) {
+        if (!is_approved_plan_of(p, a->drain_policy))
+            continue;
+        FOR_EACH_ITEM_OF_SUBJECT (item, p, &subject)
+            if (is_remaining(a, item))
+                return true;
+    }
+    return false;
+}
+
+/* Returns true if a draining host has an active VM without an open action. */
+static bool has_unplanned_vm(const struct arbiter *a)
+{
+    FOR_EACH_VIEW_HOST (host, a->view) {
+        const char *drain = find_drain(a, host->name);
+        if (drain == NULL || awaits_earlier_part(a, drain))
+            continue;
+        for (size_t i = 0; i < host->n_vms; i++) {
+            const Skein__VmDetail *vm = host->vms[i];
+            if (vm->state != SKEIN__VM_STATE__VM_STOPPED && !has_drain_action(a, vm))
+                return true;
+        }
     }
     return false;
 }
@@ -247,14 +207,14 @@ static const char *find_drain_to_plan_alone(const struct arbiter *a)
 }
 
 /* A cordoned host still accepts no VM, but the drain policy does not empty it. */
-static void hide_occupied_drains(const struct arbiter *a, struct fleet_model *fleet)
+static void hide_drains_that_give_way(const struct arbiter *a, struct fleet_model *fleet)
 {
-    _cleanup_json_ json_t *occupied = list_occupied_drains(a);
     const char *alone = find_drain_to_plan_alone(a);
     FOR_EACH_FLEET_HOST (host, fleet) {
         bool is_source = host->state == HOST_DRAINING || host->state == HOST_MAINTENANCE;
-        bool gives_way = alone != NULL && !text_is(find_drain(a, host->name), alone);
-        if (is_source && (gives_way || find_drain_plan(a, occupied, host->name) != NULL))
+        const char *drain = find_drain(a, host->name);
+        bool gives_way = alone != NULL && !text_is(drain, alone);
+        if (is_source && (gives_way || awaits_earlier_part(a, drain)))
             host->state = HOST_CORDONED;
     }
 }
@@ -270,13 +230,9 @@ static json_t *list_relieved_hosts(const struct arbiter *a, const struct plan *p
         return hosts; /* a new plan can use other destinations */
     if (occupies_only_its_vms(a, p))
         return hosts;
-    for (const struct plan_item *item = p->items; item < p->items + body->n_moves; item++) {
-        /* In an emergency, a VM whose migration has failed must not wait for the other hosts. */
-        bool is_over =
-            plan_action_ended(plan_item_state(item)) && !claims_awaits_source_report(a, item);
-        if (item->move->type != PLAN_WAKE && !(body->emergency && is_over))
-            json_object_set_new(hosts, item->move->from, json_true());
-    }
+    for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++)
+        if (m->type != PLAN_WAKE)
+            json_object_set_new(hosts, m->from, json_true());
     return hosts;
 }
 
@@ -331,7 +287,7 @@ static bool leaves_other_work(const struct arbiter *a, const struct plan *p)
     if (scope == SCOPE_HOSTS)
         return true;
     if (scope == SCOPE_DRAIN)
-        return has_unplanned_drain(a);
+        return has_unplanned_vm(a);
     /* The policy may have a relief to propose, which is more urgent. */
     return arbiter_get_kind(a, p->body) == WORK_OPTIMISE && is_any_host_saturated(a);
 }
@@ -352,7 +308,7 @@ static bool shares_scope(const struct arbiter *a, const struct plan *p,
     if (scope != get_scope(a, body))
         return true;
     if (scope == SCOPE_DRAIN)
-        return may_duplicate_wake(p->body, body) || shares_drain(a, p, body);
+        return may_duplicate_wake(p->body, body);
     /* A plan that only stops or starts hosts or VMs depends on the outcome of the open plan. */
     if (scope == SCOPE_HOSTS && has_action(body, PLAN_MIGRATE))
         return uses_relieved_host(a, p, body);
@@ -375,7 +331,7 @@ void scopes_mark_fleet(const struct arbiter *a, const char *policy, unsigned pri
                        struct fleet_model *fleet)
 {
     if (text_is(a->drain_policy, policy))
-        hide_occupied_drains(a, fleet);
+        hide_drains_that_give_way(a, fleet);
     shutdown_mark_fleet(a, policy, fleet);
     FOR_EACH_PLAN (p, a->state) {
         if (!is_approved_plan_of(p, policy))
@@ -387,7 +343,9 @@ void scopes_mark_fleet(const struct arbiter *a, const char *policy, unsigned pri
         }
         if (arbiter_get_priority(a, p->body) > priority)
             continue;
-        if (occupies_only_its_vms(a, p))
+        /* An evacuation that waits for an unreachable host is planned again with other hosts. */
+        bool is_replaceable = p->body->emergency && claims_plan_awaits_hosts(a, p);
+        if (occupies_only_its_vms(a, p) && !is_replaceable)
             keep_remaining_vms(a, p, fleet);
         if (get_scope(a, p->body) == SCOPE_HOSTS)
             hide_relieved_hosts(a, p, fleet);

@@ -2,8 +2,8 @@
  *
  * A policy measures the effect of its plan before it plans for the same hosts again, and must not
  * work around a plan that a user has paused. An approved plan therefore occupies its scope (enum
- * work_scope) until it ends. Other scopes and more urgent work do not wait for it, and neither do
- * the VMs to which other approval rules apply. */
+ * work_scope) until it ends. Other scopes and more urgent work do not wait for it. The plan of a
+ * drain or an emergency occupies only the VMs for which it has an open action. */
 #ifndef SKEIN_AGENT_CORE_ARBITER_SCOPES_H
 #define SKEIN_AGENT_CORE_ARBITER_SCOPES_H
 

@@ -355,7 +355,8 @@ static int read_body(const json_t *json, struct plan_body *b, struct err *err)
     b->n_plus_asked = MIN(MAX(json_integer_at_path(reserve, "asked"), 0), N_PLUS_MAX);
     b->urgent = json_is_true(json_object_get(json, "urgent"));
     b->emergency = json_path_is_true(json, "emergency") && text_is(b->class, "thermal");
-    b->leaves_groups = json_path_is_true(json, "operation.by_approval_rules");
+    b->is_cut_to_size = json_object_get(json, "operation") != NULL &&
+                        !json_path_is_true(json, "operation.by_approval_rules");
     b->saves_power = json_is_true(json_object_get(json, "saves_power"));
     b->vm_power = json_is_true(json_object_get(json, "vm_power"));
     for (size_t i = 0; i < b->n_moves; i++) {

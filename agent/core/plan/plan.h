@@ -77,7 +77,7 @@ struct plan_body {
     bool skips_tied;      /* the N+k check excludes VMs that no other host could run */
     bool urgent;          /* it relieves a host that its policy calls urgent */
     bool emergency;       /* it responds to a cooling failure; only in the class "thermal" */
-    bool leaves_groups;   /* a drain has further VMs, to which other approval rules apply */
+    bool is_cut_to_size;  /* its drain is too large for one plan */
     bool vm_power;        /* its policy shuts VMs down or starts them */
     bool saves_power;     /* it copies disks for a policy that consolidates (storage_rule.h) */
     msec patience;        /* how long the policy waits for them; 0: as long as for any plan */

@@ -46,7 +46,7 @@ enum work_scope {
     SCOPE_NONE,   /* no policy makes such plans */
     SCOPE_POLICY, /* all plans of a policy */
     SCOPE_HOSTS,  /* the hosts that a plan relieves */
-    SCOPE_DRAIN,  /* the hosts of one drain command */
+    SCOPE_DRAIN,  /* the VMs that a plan has yet to move */
 };
 
 enum work_hourly_limit {

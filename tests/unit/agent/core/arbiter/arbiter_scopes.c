@@ -89,18 +89,39 @@ static void an_evacuation_does_not_wait_for_a_silent_destination(void **state _u
     assert_int_equal(count_proposed(&w, "alpha", WORK_EMERGENCY), 5);
 }
 
-static void a_paused_drain_holds_only_its_own_hosts(void **state _unused_)
+static void a_drain_or_an_evacuation_holds_only_its_own_vms(void **state _unused_)
+{
+    const enum work_kind kinds[] = {WORK_EMERGENCY, WORK_DRAIN};
+
+    for (size_t i = 0; i < 2 * ARRAY_SIZE(kinds); i++) {
+        enum work_kind kind = kinds[i / 2];
+        const char *policy = kind == WORK_DRAIN ? ADMIN_DRAIN_POLICY : "alpha";
+        WITH_WORLD(3);
+        order(&w, "drain", "hv1");
+        order(&w, "drain", "hv2");
+        struct plan *first = start_slow_plan(&w, policy, kind);
+        if (i % 2 == 1)
+            command_plan(&w, "pause", first);
+        assert_int_equal(count_proposed(&w, policy, kind), 4);
+    }
+}
+
+static void the_parts_of_a_large_drain_run_in_turn(void **state _unused_)
 {
     WITH_WORLD(3);
     order(&w, "drain", "hv1");
-    command_plan(&w, "pause", start_slow_plan(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN));
+    w.slowness[0] = 2 * MINUTE;
+    const struct plan *part = add_approved_plan(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN,
+                                                &(struct test_move){0, 0, "hv1", "hv3"}, 1);
+    ((struct plan_body *)part->body)->is_cut_to_size = true;
+    world_run(&w, 3000);
     assert_int_equal(count_proposed(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN), 0);
     order(&w, "drain", "hv2");
     assert_int_equal(count_proposed(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN), 3);
     assert_string_equal(newest(&w)->body->moves[0].from, "hv2");
 }
 
-static void a_stuck_shutdown_holds_only_its_own_drain(void **state _unused_)
+static void a_stuck_shutdown_holds_only_its_own_vm(void **state _unused_)
 {
     WITH_WORLD(3);
     order(&w, "drain", "hv1");
@@ -108,14 +129,10 @@ static void a_stuck_shutdown_holds_only_its_own_drain(void **state _unused_)
                                                     &(struct test_move){0, 0, "hv1", "hv1"}, 1);
     start_plan(&w, shutdown);
     command_plan(&w, "pause", shutdown);
-    assert_int_equal(count_proposed(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN), 0);
-    order(&w, "drain", "hv2");
-    assert_int_equal(count_proposed(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN), 3);
-    assert_string_equal(newest(&w)->body->moves[0].from, "hv2");
+    assert_int_equal(count_proposed(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN), 2);
     assert_int_equal(shutdown->state, S(PAUSED));
 }
 
-/* A rolling update begins to drain hv1. */
 static void start_rolling_update(struct world *w)
 {
     static const Skein__RollStage stages[] = {ROLL_STAGE(WAITS), ROLL_STAGE(DRAINS)};
@@ -250,7 +267,6 @@ static void a_group_that_waits_for_its_window_occupies_only_its_vms(void **state
         order(&w, "drain", "hv2");
         const struct plan *group =
             add_approved_plan(&w, policy, kinds[i], &(struct test_move){0, 0, "hv1", "hv3"}, 1);
-        ((struct plan_body *)group->body)->leaves_groups = kinds[i] == WORK_DRAIN;
         assert_int_equal(count_proposed(&w, policy, kinds[i]), 5);
         approve(&w);
         run_until(&w, S(SUCCEEDED), MINUTE);
@@ -306,8 +322,9 @@ int main(void)
         cmocka_unit_test(less_urgent_work_leaves_out_the_claimed_vms),
         cmocka_unit_test(a_relief_leaves_its_hosts_to_the_earlier_one),
         cmocka_unit_test(an_evacuation_does_not_wait_for_a_silent_destination),
-        cmocka_unit_test(a_paused_drain_holds_only_its_own_hosts),
-        cmocka_unit_test(a_stuck_shutdown_holds_only_its_own_drain),
+        cmocka_unit_test(a_drain_or_an_evacuation_holds_only_its_own_vms),
+        cmocka_unit_test(the_parts_of_a_large_drain_run_in_turn),
+        cmocka_unit_test(a_stuck_shutdown_holds_only_its_own_vm),
         cmocka_unit_test(a_waiting_drain_does_not_stall_a_rolling_update),
         cmocka_unit_test(a_rolling_update_that_needs_approvers_shares_its_plan),
         cmocka_unit_test(a_rolling_update_does_not_wait_for_the_plan_of_another_policy),
