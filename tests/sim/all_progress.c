@@ -261,8 +261,9 @@ static bool is_cluster_step_due(const struct sim *s, int vm, int host)
     /* The command has failed and named the VM's host (docs/how-to/shut-down-cluster.md). */
     if (power->stage == POWER_STAGE(DOWN) && s->all->vms[vm].is_left_out)
         return false;
+    /* Skein can only repeat its request to a guest that ignores it. */
     if (power->stage != POWER_STAGE(STARTING))
-        return host >= 0 && all_is_well(s, host);
+        return host >= 0 && all_is_well(s, host) && s->now >= s->ha->vms[vm].deaf_until;
     int home = sim_host_index(s, record->host);
     bool is_stopped = host < 0 && record->n_holders == 0 &&
                       s->doms[home][vm].state == SKEIN__VM_STATE__VM_STOPPED;
