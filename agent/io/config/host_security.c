@@ -61,6 +61,23 @@ static bool is_foreign_label(const char *label)
     return false;
 }
 
+static bool selinux_file_starts_with(const char *root, const char *name, const char *value)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/sys/fs/selinux/%s", root, name), *text = NULL;
+    return file_read(path, 16, &text, NULL, NULL) == 0 && starts_with(text, value);
+}
+
+int host_security_check_hooks(const char *root, struct err *err)
+{
+    /* A boolean's file has its current and its pending value. Not every policy has this boolean. */
+    if (!selinux_file_starts_with(root, "enforce", "1") ||
+        !selinux_file_starts_with(root, "booleans/virt_hooks_unconfined", "0"))
+        return 0;
+    return err_set(err, ERR_INCOMPATIBLE,
+                   "SELinux would keep libvirt from running the start gate; on that host, run: "
+                   "setsebool -P virt_hooks_unconfined on");
+}
+
 void host_security_check_labels(const char *root, const char *directory, struct hv_findings *f)
 {
     static const char *const names[] = {".",
@@ -70,8 +87,7 @@ void host_security_check_labels(const char *root, const char *directory, struct 
                                         "server-key.pem",
                                         "client-cert.pem",
                                         "client-key.pem"};
-    _cleanup_(freep) char *mode_file = xasprintf("%s/sys/fs/selinux/enforce", root), *mode = NULL;
-    if (file_read(mode_file, 16, &mode, NULL, NULL) < 0 || mode[0] != '1')
+    if (!selinux_file_starts_with(root, "enforce", "1"))
         return;
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
         _cleanup_(freep) char *path = xasprintf("%s/%s", directory, names[i]);

@@ -14,6 +14,10 @@ void host_security_check_firewalld(firewalld_run *run, const char *libvirt_direc
  * root: "", or a directory that stands for "/" when the SELinux mode is read. */
 void host_security_check_labels(const char *root, const char *directory, struct hv_findings *f);
 
+/* Returns ERR_INCOMPATIBLE if SELinux would keep libvirt from running a hook, in which case libvirt
+ * starts no VM at all. `root` is prefixed to all paths. */
+int host_security_check_hooks(const char *root, struct err *err);
+
 /* Reports a host that runs sanlock with the kernel module softdog, which wdmd's start script loads
  * if the host has no other watchdog. `root` is prefixed to all paths. */
 void host_security_check_watchdog(const char *root, struct hv_findings *f);

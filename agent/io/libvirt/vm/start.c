@@ -2,6 +2,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "agent/io/config/host_security.h"
 #include "agent/io/definition/state.h"
 #include "agent/io/hypervisor/start_gate.h"
 #include "agent/io/libvirt/host/host.h"
@@ -13,6 +14,7 @@
 #include "agent/io/libvirt/vm/state.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
+#include "tls/pki/file.h"
 
 static int check_shared_disk(const struct host_pools *pools, const struct domain_xml *d,
                              struct domain_disk *disk, struct err *err)
@@ -214,6 +216,10 @@ static int forget(const struct libvirt *lv, virConnectPtr conn, const struct hv_
 
 static int store_gate(struct libvirt *lv, const char *uuids, struct err *err)
 {
+    /* An installed gate stays and needs a current list, because VMs may already depend on it. */
+    bool installs = uuids != NULL && !file_exists(START_GATE_HOOK);
+    if (installs && host_security_check_hooks("", err) < 0)
+        return -(int)err->code;
     if (start_gate_store(lv->state_dir, uuids, err) < 0)
         return -(int)err->code;
     if (uuids != NULL)

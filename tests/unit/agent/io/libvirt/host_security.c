@@ -134,6 +134,33 @@ static void a_label_survives_a_rewrite_and_is_checked(void **state _unused_)
         end = strrchr(selinux, '/');
 }
 
+static void a_hook_needs_its_boolean_if_the_policy_has_one(void **state _unused_)
+{
+    char root[] = "/tmp/skein-boolean-XXXXXX";
+    struct err err = {0};
+    assert_non_null(mkdtemp(root));
+    _cleanup_(freep) char *mode = xasprintf("%s/sys/fs/selinux/enforce", root);
+    _cleanup_(freep) char *booleans = xasprintf("%s/sys/fs/selinux/booleans", root);
+    _cleanup_(freep) char *boolean = xasprintf("%s/virt_hooks_unconfined", booleans);
+    assert_ok(host_security_check_hooks(root, &err), &err);
+    assert_ok(file_make_directory(booleans, 0700, &err), &err);
+    write_text(mode, "1");
+    assert_ok(host_security_check_hooks(root, &err), &err);
+
+    write_text(boolean, "0 1"); /* set, but not committed */
+    assert_err(host_security_check_hooks(root, &err), &err, ERR_INCOMPATIBLE, "setsebool -P");
+    write_text(mode, "0");
+    assert_ok(host_security_check_hooks(root, &err), &err);
+    write_text(mode, "1");
+    write_text(boolean, "1 1");
+    assert_ok(host_security_check_hooks(root, &err), &err);
+
+    remove(mode);
+    remove(boolean);
+    for (char *end; remove(booleans) == 0 && strcmp(booleans, root) != 0; *end = '\0')
+        end = strrchr(booleans, '/');
+}
+
 static void softdog_is_reported_only_beside_sanlock(void **state _unused_)
 {
     static const char *const paths[] = {"sys/module/softdog", "run/sanlock/sanlock.sock"};
@@ -163,6 +190,7 @@ int main(void)
         cmocka_unit_test(only_missing_ports_are_listed),
         cmocka_unit_test(the_doctor_reports_ports_that_no_zone_opens),
         cmocka_unit_test(a_label_survives_a_rewrite_and_is_checked),
+        cmocka_unit_test(a_hook_needs_its_boolean_if_the_policy_has_one),
         cmocka_unit_test(softdog_is_reported_only_beside_sanlock),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
