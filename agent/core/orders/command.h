@@ -41,6 +41,8 @@ const struct command_row *command_find_definition_by_type(const char *type,
  * and copies the reason. Returns the verb, or ERR_DENIED if the signer lacks the role. */
 int command_validate(const struct trust_command *c, enum command_family family,
                      char ret_reason[COMMAND_REASON_MAX], struct err *err);
+/* Sets ERR_DENIED with the roles that are required. action is a verb, such as "approve". */
+int command_set_role_error(const char *person, const char *action, unsigned roles, struct err *err);
 /* Sets ERR_UNSUPPORTED for a type that the caller cannot handle. */
 int command_set_unsupported_error(const char *type, struct err *err);
 

@@ -28,7 +28,8 @@
 /* A verified policy command: {"type", "policy", "digest", "source"?, "shadow"?, "reason"}.
  * policy-shadow needs "source". policy-promote needs "source" or the "digest" of a stored version.
  * policy-revert names the version to retire in "digest"; with "shadow", it drops the shadow
- * version. policy-switch has "policy" and "to". policy-pause and policy-resume have no members. */
+ * version. policy-switch has "policy" and "to"; with "digest", that version first becomes the
+ * shadow version or the active one. policy-pause and policy-resume have no members. */
 struct library_command {
     enum library_verb verb;
     char person[128], key[HASH_HEX_SIZE];
@@ -36,7 +37,7 @@ struct library_command {
     msec expires_at;
     char policy[LIBRARY_NAME_SIZE], digest[HASH_HEX_SIZE], reason[COMMAND_REASON_MAX];
     bool drop_shadow;
-    char to[16];  /* policy-switch: "on", "off" or "shadow" */
+    char to[16];  /* policy-switch: "on", "manual", "off" or "shadow" */
     char *source; /* owned, or NULL */
     size_t source_len;
 };
@@ -44,6 +45,9 @@ struct library_command {
 /* Reads what was verified: well formed, the digest that of the source, a role that may give it. */
 int library_read(const struct trust_command *c, struct library_command *ret, struct err *err);
 void library_command_done(struct library_command *c);
+/* Gives the command a source that was sent beside its signature. It must have the signed digest. */
+int library_attach_source(struct library_command *c, const void *source, size_t len,
+                          struct err *err);
 
 /* As plans and standing orders name a policy's text. */
 void library_digest(const char *source, size_t len, char ret[HASH_HEX_SIZE]);
@@ -73,6 +77,11 @@ unsigned library_generation(const struct library *l);
 int library_put(struct library *l, const Skein__PolicyPut *put, msec at, struct err *err);
 int library_apply(struct library *l, const struct library_command *c,
                   const ProtobufCBinaryData *envelope, msec at, struct err *err);
+/* Returns 0 if library_apply() will accept this policy-switch. */
+int library_check_switch(const struct library *l, const struct library_command *c, struct err *err);
+/* Remembers the limits of a standing order that has ended, or forgets them if command is NULL. */
+void library_set_last_order(struct library *l, const char *policy,
+                            const ProtobufCBinaryData *command);
 
 void library_image(const struct library *l, Skein__StateImage *image);
 int library_restore(struct library *l, const Skein__StateImage *image, struct err *err);
