@@ -6,6 +6,7 @@
  * | no address                                 | yes: the destination's libvirt chooses it  |
  * | a valid seal of the destination            | only the sealed address                    |
  * | the address that it sealed last            | yes                                        |
+ * | TLS, and it has never sealed an address    | yes: it may have no key that can seal      |
  * | its host name resolves to the address      | yes                                        |
  * | anything else                              | no                                         | */
 #include <netdb.h>
@@ -50,7 +51,8 @@ int guard_verify_migration_address(const struct check *c, struct err *err)
     if (sealed != NULL)
         return err_set(err, ERR_DENIED, "%s has signed the migration address \"%s\", not %s", host,
                        sealed, address);
-    if (texts_equal(address, last) || g->proofs->resolves_to(host, address))
+    if (texts_equal(address, last) || (last == NULL && !c->grant.move.how.plain) ||
+        g->proofs->resolves_to(host, address))
         return 0;
     return err_set(err, ERR_DENIED,
                    "%s has not proven that %s is its migration address: %s; see skein-hostd(8)",
