@@ -34,7 +34,7 @@ skip_to() { # TIME
 
 set_load() { # PERCENT: of each VM's vCPUs
     local vm cores
-    on vms -o json | jq -r --argjson percent "$1" '.vms[] | "\(.name) \(.vcpus * $percent / 100)"' |
+    on vm list -o json | jq -r --argjson percent "$1" '.vms[] | "\(.name) \(.vcpus * $percent / 100)"' |
         while read -r vm cores; do sim ctl load "$vm" "$cores"; done
 }
 

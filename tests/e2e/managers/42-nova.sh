@@ -130,8 +130,8 @@ check "and a member of an affinity group" refused tied hv1 "affinity group"
 check "which Nova would not move either" eval 'migrate_by_nova tied hv1 && wait_until 20 migrations_are tied error'
 compute_set hv1 '{"status": "disabled", "disabled_reason": "bad DIMM"}'
 check "a disabled service cordons its host" wait_until 20 host_is hv1 cordoned
-both() { skein "$1" hv1 $(as operator) && skein "$1" hv2 $(as operator); }
-check "Skein cordons it and another" eval 'both cordon && wait_until 20 service_is hv2 "^disabled Skein: "'
+both() { skein "$@" hv1 $(as operator) && skein "$@" hv2 $(as operator); }
+check "Skein cordons it and another" eval 'both host cordon && wait_until 20 service_is hv2 "^disabled Skein: "'
 check "and restores them" eval 'both restore && wait_until 20 service_is hv2 "^enabled"'
 check "what somebody else has disabled stays so" service_is hv1 '^disabled bad DIMM$'
 compute_set hv1 '{"status": "enabled"}'

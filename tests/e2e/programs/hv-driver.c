@@ -48,13 +48,28 @@ static struct {
 } d;
 
 static const char *const kinds[] = {
-    [HV_OBSERVE] = "observe",   [HV_LOOK] = "look",           [HV_LOOK_REMOTE] = "look-remote",
-    [HV_PRECHECK] = "precheck", [HV_EXAMINE] = "examine",     [HV_ADMIT] = "admit",
-    [HV_BASELINE] = "baseline", [HV_MIGRATE] = "migrate",     [HV_PROGRESS] = "progress",
-    [HV_TUNE] = "tune",         [HV_POSTCOPY] = "postcopy",   [HV_ABORT] = "abort",
-    [HV_TIDY] = "tidy",         [HV_RESUME] = "resume",       [HV_DISCARD] = "discard",
-    [HV_HANDOVER] = "handover", [HV_AUTOSTART] = "autostart", [HV_TRANSFER] = "transfer",
-    [HV_SHUTDOWN] = "shutdown", [HV_SUSPEND] = "suspend",
+    [HV_OBSERVE] = "observe",
+    [HV_LOOK] = "look",
+    [HV_LOOK_REMOTE] = "look-remote",
+    [HV_PRECHECK] = "precheck",
+    [HV_EXAMINE] = "examine",
+    [HV_ADMIT] = "admit",
+    [HV_BASELINE] = "baseline",
+    [HV_MIGRATE] = "migrate",
+    [HV_PROGRESS] = "progress",
+    [HV_TUNE] = "tune",
+    [HV_POSTCOPY] = "postcopy",
+    [HV_ABORT] = "abort",
+    [HV_TIDY] = "tidy",
+    [HV_RESUME] = "resume",
+    [HV_DISCARD] = "discard",
+    [HV_HANDOVER] = "handover",
+    [HV_AUTOSTART] = "autostart",
+    [HV_TRANSFER] = "transfer",
+    [HV_SHUTDOWN] = "shutdown",
+    [HV_SUSPEND] = "suspend",
+    [HV_PROVE] = "prove",
+    [HV_TAKE_PROOF] = "take-proof",
 };
 
 static uint64_t now_ms(void)
