@@ -2,6 +2,7 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/ha.h"
+#include "agent/core/api/plan_impact.h"
 #include "agent/core/api/pools.h"
 #include "agent/core/api/progress.h"
 #include "agent/core/base/memory.h"
@@ -437,6 +438,7 @@ int api_show_plan(const struct api_context *c, const struct api_request *r, json
     if (api_find_plan(c, r->id, &plan, err) < 0)
         return -(int)err->code;
     json_t *o = plan_doc(plan);
+    json_object_set_new(o, "impact", plan_impact(c, plan, json_at(o, "body")));
     json_object_set_new(o, "progress", list_transfers(c, plan));
     json_object_set_new(o, "plan_progress", api_get_plan_progress(c, plan));
     if (!plan_state_ended(plan->state))

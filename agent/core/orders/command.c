@@ -57,6 +57,25 @@ int command_set_unsupported_error(const char *type, struct err *err)
     return err_set(err, ERR_UNSUPPORTED, "command: \"%s\" is unknown to this version", type);
 }
 
+int command_set_role_error(const char *person, const char *action, unsigned roles, struct err *err)
+{
+    const char *needed = "admin";
+    if ((roles & TRUST_OPERATOR) != 0 && (roles & TRUST_APPROVER) != 0)
+        needed = "operator, approver or admin";
+    else if ((roles & TRUST_OPERATOR) != 0)
+        needed = "operator or admin";
+    else if ((roles & TRUST_APPROVER) != 0)
+        needed = "approver or admin";
+    return err_set(err, ERR_DENIED, "%s has no role that may %s; this requires the %s role", person,
+                   action, needed);
+}
+
+/* A type of one word is a verb. The others, such as policy-switch, mean nothing to a user. */
+static const char *action_of(const struct command_row *row)
+{
+    return strchr(row->type, '-') == NULL ? row->type : "make this change";
+}
+
 int command_validate(const struct trust_command *c, enum command_family family,
                      char ret_reason[COMMAND_REASON_MAX], struct err *err)
 {
@@ -65,7 +84,7 @@ int command_validate(const struct trust_command *c, enum command_family family,
     if (row == NULL || actual != family)
         return command_set_unsupported_error(command_type(c), err);
     if ((c->roles & row->roles) == 0)
-        return err_set(err, ERR_DENIED, "%s has no role that may %s", c->person, row->type);
+        return command_set_role_error(c->person, action_of(row), row->roles, err);
     if (command_members(c->command, row->type, err) < 0 ||
         command_text(c->command, "reason", false, ret_reason, COMMAND_REASON_MAX, err) < 0)
         return -(int)err->code;

@@ -3,6 +3,7 @@
 #include "agent/core/base/messages.h"
 #include "planner/core/model/shipped.h"
 #include "proto/base/sorted.h"
+#include "proto/base/texts.h"
 #include "proto/codec.h"
 
 struct library {
@@ -36,10 +37,25 @@ static int check_source(const char *policy, size_t len, struct err *err)
     return 0;
 }
 
+int library_attach_source(struct library_command *c, const void *source, size_t len,
+                          struct err *err)
+{
+    char digest[HASH_HEX_SIZE];
+    if (check_source(c->policy, len, err) < 0)
+        return -(int)err->code;
+    library_digest(source, len, digest);
+    if (strcmp(digest, c->digest) != 0)
+        return err_set(err, ERR_INVALID,
+                       "command: \"digest\" does not match the policy's source code");
+    free(c->source);
+    c->source = xmemdup(source, len);
+    c->source_len = len;
+    return 0;
+}
+
 static int read_source(const json_t *command, struct library_command *c, struct err *err)
 {
     const json_t *source = json_object_get(command, "source");
-    char digest[HASH_HEX_SIZE];
     if (source == NULL || json_is_null(source))
         return c->verb == LIBRARY_SHADOW
                    ? err_set(err, ERR_INVALID, "command: \"source\" is missing")
@@ -47,31 +63,34 @@ static int read_source(const json_t *command, struct library_command *c, struct 
     if (!json_is_string(source) || c->verb == LIBRARY_REVERT)
         return err_set(err, ERR_INVALID,
                        "command: \"source\" must be a string, and is not allowed in a revert");
-    size_t len = json_string_length(source);
-    if (check_source(c->policy, len, err) < 0)
-        return -(int)err->code;
-    library_digest(json_string_value(source), len, digest);
-    if (strcmp(digest, c->digest) != 0)
-        return err_set(err, ERR_INVALID,
-                       "command: \"digest\" does not match the policy's source code");
-    c->source = xmemdup(json_string_value(source), len);
-    c->source_len = len;
+    return library_attach_source(c, json_string_value(source), json_string_length(source), err);
+}
+
+static int check_switch_role(const struct library_command *c, struct err *err)
+{
+    bool is_shadow = strcmp(c->to, "shadow") == 0;
+    bool has_version = c->digest[0] != '\0';
+    if (has_version && is_shadow && (c->roles & BY_OPERATOR) == 0)
+        return command_set_role_error(c->person, "store a shadow version", BY_OPERATOR, err);
+    if (has_version && !is_shadow && (c->roles & BY_ADMIN) == 0)
+        return command_set_role_error(c->person, "activate a policy version", BY_ADMIN, err);
+    if (is_shadow || strcmp(c->to, "off") == 0)
+        return 0;
+    /* The policy's plans may then run. */
+    if ((c->roles & BY_APPROVER) == 0)
+        return command_set_role_error(c->person, "switch a policy on", BY_APPROVER, err);
     return 0;
 }
 
-/* Parses "policy-switch". Switching a policy on needs an approver, as its plans may then run. */
 static int read_switch(const json_t *command, struct library_command *c, struct err *err)
 {
     if (command_text(command, "policy", true, c->policy, sizeof c->policy, err) < 0 ||
+        command_text(command, "digest", false, c->digest, sizeof c->digest, err) < 0 ||
         command_text(command, "to", true, c->to, sizeof c->to, err) < 0)
         return -(int)err->code;
-    if (strcmp(c->to, "off") == 0 || strcmp(c->to, "shadow") == 0)
-        return 0;
-    if (strcmp(c->to, "on") != 0)
-        return err_set(err, ERR_INVALID, "command: \"to\" must be on, off or shadow");
-    if ((c->roles & BY_APPROVER) == 0)
-        return err_set(err, ERR_DENIED, "%s has no role that may switch a policy on", c->person);
-    return 0;
+    if (strchr(c->to, ' ') != NULL || !list_has_word("on manual off shadow", ' ', c->to))
+        return err_set(err, ERR_INVALID, "command: \"to\" must be on, manual, off or shadow");
+    return check_switch_role(c, err);
 }
 
 static int read_version(const json_t *command, struct library_command *c, struct err *err)
@@ -373,18 +392,89 @@ static int apply_revert(struct library *l, const struct library_command *c, cons
     return 0;
 }
 
+static bool switches_to_shadow(const struct library_command *c)
+{
+    return strcmp(c->to, "shadow") == 0;
+}
+
+/* Returns true if the switch names a version that is not in its place yet. */
+static bool changes_version(const Skein__PolicyRecord *r, const struct library_command *c)
+{
+    if (c->digest[0] == '\0')
+        return false;
+    if (r == NULL)
+        return true;
+    if (switches_to_shadow(c) && is_version(r->shadow, c->digest))
+        return false;
+    return !is_version(r->active, c->digest);
+}
+
+int library_check_switch(const struct library *l, const struct library_command *c, struct err *err)
+{
+    const Skein__PolicyRecord *r = find(l, c->policy);
+    if (r == NULL && c->digest[0] == '\0')
+        return err_set(err, ERR_NOT_FOUND, "there is no policy %s; try: skein policy list",
+                       c->policy);
+    if (!changes_version(r, c))
+        return 0;
+    if (!name_ok(c->policy))
+        return err_set(err, ERR_INVALID, "command: \"policy\" is not a valid policy name");
+    bool is_held =
+        r != NULL && (is_version(r->shadow, c->digest) || is_version(r->previous, c->digest));
+    if (is_held && !switches_to_shadow(c))
+        return 0;
+    if (c->source == NULL)
+        return err_set(
+            err, ERR_NOT_FOUND,
+            "policy %s: version %.12s is not stored; send its \"source\" with the command",
+            c->policy, c->digest);
+    return check_room(l, r == NULL, c->source_len, err);
+}
+
+/* Puts the version that a switch names into its place. library_check_switch() has accepted it. */
+static void place_version(struct library *l, const struct library_command *c,
+                          const Skein__Vote *vote)
+{
+    struct err err;
+    if (switches_to_shadow(c)) {
+        REQUIRE(apply_shadow(l, c, vote, &err) == 0);
+        return;
+    }
+    const Skein__PolicyRecord *r = find(l, c->policy);
+    bool ran_in_shadow =
+        r != NULL && (r->active == NULL || library_policy_is_switched_to(r, "shadow"));
+    REQUIRE(apply_promote(l, c, vote, &err) == 0);
+    /* The new version succeeds the one that ran last, whose parameters must not return. */
+    if (ran_in_shadow)
+        set_version(&find(l, c->policy)->shadow, NULL);
+}
+
 static int apply_switch(struct library *l, const struct library_command *c, const Skein__Vote *vote,
                         struct err *err)
 {
+    bool on = strcmp(c->to, "on") == 0 || strcmp(c->to, "manual") == 0;
+    if (library_check_switch(l, c, err) < 0)
+        return -(int)err->code;
+    if (changes_version(find(l, c->policy), c))
+        place_version(l, c, vote);
     Skein__PolicyRecord *r = find(l, c->policy);
-    bool on = strcmp(c->to, "on") == 0;
-    if (r == NULL)
-        return err_set(err, ERR_NOT_FOUND, "there is no policy %s; try: skein policy list",
-                       c->policy);
     free(r->switched_to);
     r->switched_to = on ? NULL : xstrdup(c->to);
     set_vote(&r->switched, on ? NULL : vote);
     return 0;
+}
+
+void library_set_last_order(struct library *l, const char *policy,
+                            const ProtobufCBinaryData *command)
+{
+    Skein__PolicyRecord *r = find(l, policy);
+    if (r == NULL)
+        return;
+    free(r->last_order.data);
+    r->last_order = (ProtobufCBinaryData){0};
+    r->has_last_order = command != NULL;
+    if (command != NULL)
+        r->last_order = (ProtobufCBinaryData){command->len, xmemdup(command->data, command->len)};
 }
 
 static int apply_pause(struct library *l, const struct library_command *c _unused_,
