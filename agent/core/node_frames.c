@@ -355,6 +355,8 @@ void node_frame_received(struct node *node, struct step *s, const char *from,
         if (strcmp(from, node->leader) == 0)
             node_take_sought(node, s, frame->sought);
         break;
+    case SKEIN__FRAME__KIND_UNWANTED_COPIES:
+        break;
     case SKEIN__FRAME__KIND_BMC_TURNS:
         if (strcmp(from, node->leader) == 0)
             node_take_bmc_turns(node, s, frame->bmc_turns);
