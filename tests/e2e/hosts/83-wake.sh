@@ -39,7 +39,7 @@ plans() { skein plan list -o json | jq -e ".plans | $1"; }
 
 check "standby requires a wake test" prints "skein host drill hv4" exits 1 ask host standby hv4
 check "an awake host cannot be woken" prints "already awake" exits 1 ask host wake hv4
-check "wake tests are approved" on_each drill
+check "wake tests are approved" on_each host drill
 check "and pass" wait_until 60 plans 'length == 4 and all(.state == "SUCCEEDED")'
 
 check "a migration to hv4 waits" wait_until 20 ask migrate web hv4
@@ -51,7 +51,7 @@ check "and the hosts enter standby" wait_until 60 asleep "hv2 hv4 hv6 hv7"
 mkdir -m 777 "$SIM_FOLDER/kept"
 check "a reading is kept for the monthly report" skein report --keep --kept "$SIM_FOLDER/kept"
 
-check "a start is accepted" ask start report --host hv1
+check "a start is accepted" ask vm start report --host hv1
 skein plan show "$(cat "$WORK/plan")" >"$WORK/shown"
 check "the plan does not call hv2 unreachable" lacks unreachable "$WORK/shown"
 check "the plan runs" approve --wait=120
