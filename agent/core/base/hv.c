@@ -17,6 +17,7 @@ struct hv_job hv_job_take(struct hv_job *job)
     job->facts = NULL;
     job->proof = NULL;
     job->sought = NULL;
+    job->unwanted = NULL;
     job->bmc_turns = NULL;
     job->sensors = NULL;
     job->action = NULL;
@@ -45,6 +46,7 @@ void hv_job_done(struct hv_job *job)
     skein__manager_facts__free_unpacked(TAKE_PTR(job->facts), NULL);
     skein__copy_proof__free_unpacked(TAKE_PTR(job->proof), NULL);
     skein__sought__free_unpacked(TAKE_PTR(job->sought), NULL);
+    skein__unwanted_copies__free_unpacked(TAKE_PTR(job->unwanted), NULL);
     skein__bmc_turns__free_unpacked(TAKE_PTR(job->bmc_turns), NULL);
     skein__sensor_settings__free_unpacked(TAKE_PTR(job->sensors), NULL);
     skein__start_action__free_unpacked(TAKE_PTR(job->action), NULL);

@@ -183,6 +183,7 @@ struct hv_move {
     bool arrived;          /* TRANSFER: the VM is at the destination */
     Skein__CopyStage copy_stage; /* PROVE */
     bool confirms;              /* LOOK_REMOTE: a check by skein-hostd; `to` must be another host */
+    bool keeps_copies;          /* MIGRATE: storage.keep_copies is on for the VM */
     bool synchronous_writes;    /* MIGRATE, DISK_COPY: the guest's writes wait for the copy */
     bool loses_writes;          /* MIGRATE, DISK_COPY: QEMU has the defect mirror-writes */
     uint32_t bandwidth_mib_s;   /* its share now, within how's; 0: no limit */
@@ -227,6 +228,7 @@ struct hv_seen {
     msec job_ms;           /* for so long, in real time; 0: not known */
     char job_name[16];     /* "backup", "dump" and so on; "": the job is a migration */
     bool transfer_pending; /* HV_TRANSFER is needed; also if the VM is not present */
+    bool receives_disks;   /* another host is sending its disks, before the migration */
     bool awaits_proof;     /* HV_TAKE_PROOF is needed if the VM has arrived */
     char reason[64];       /* the hypervisor's reason for the state, "migrated" and the like */
 };
@@ -247,11 +249,13 @@ struct hv_progress {
     uint32_t throttle_percent;   /* of the guest's processor time that auto-converge takes away */
     Skein__CopyStage copy_stage; /* of which the migration needs a proof */
     uint64_t checked_bytes;      /* of the originals, read for that proof */
+    bool is_comparing;           /* the disks are read, and only the blocks that differ are sent */
 };
 
 struct hv_stats {
     uint32_t downtime_ms;
     uint64_t transferred_mib, elapsed_ms;
+    uint64_t saved_mib; /* the disks' data that the destination already had */
 };
 
 /* One thing that is in the way, for people. */
@@ -281,11 +285,12 @@ struct hv_job {
     char *definition;      /* DESCRIBE, START: domain XML or NULL; owned by the job */
     char *files;           /* MIGRATE, DISK_COPY: see approved_files.h; owned by the job */
     char *questions;       /* ASK: as hook_questions makes them; owned by the job */
-    struct manager_call *call;  /* MANAGER; likewise */
-    struct fence_call *fence;   /* FENCE; likewise */
-    Skein__ManagerFacts *facts; /* TELL; likewise */
-    Skein__CopyProof *proof;    /* TAKE_PROOF; likewise */
-    Skein__Sought *sought;      /* OBSERVE: files to look for, or NULL; likewise */
+    struct manager_call *call;       /* MANAGER; likewise */
+    struct fence_call *fence;        /* FENCE; likewise */
+    Skein__ManagerFacts *facts;      /* TELL; likewise */
+    Skein__CopyProof *proof;         /* TAKE_PROOF; likewise */
+    Skein__Sought *sought;           /* OBSERVE: files to look for, or NULL; likewise */
+    Skein__UnwantedCopies *unwanted; /* OBSERVE: kept copies to delete, or NULL; likewise */
     /* OBSERVE: replaces the sensor settings, unless it is NULL; owned by the job */
     Skein__SensorSettings *sensors;
     Skein__BmcTurns *bmc_turns; /* OBSERVE: the BMCs to check, or NULL; owned by the job */
