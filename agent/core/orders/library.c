@@ -317,6 +317,33 @@ int library_put(struct library *l, const Skein__PolicyPut *put, msec at, struct 
     return 0;
 }
 
+int library_record_hooks(struct library *l, const Skein__PolicyHooks *record, struct err *err)
+{
+    if (record->name == NULL || record->digest == NULL || record->n_hooks == 0)
+        return err_set(err, ERR_INVALID, "policy hooks: a field is missing");
+    Skein__PolicyRecord *r = find(l, record->name);
+    Skein__PolicyVersion *v = NULL;
+    if (r != NULL)
+        v = is_version(r->active, record->digest) ? r->active : r->previous;
+    if (!is_version(v, record->digest))
+        return err_set(err, ERR_STALE, "policy %s: version %.12s is no longer stored", record->name,
+                       record->digest);
+    texts_free(TAKE_PTR(v->hooks), v->n_hooks);
+    v->n_hooks = 0;
+    for (size_t i = 0; i < record->n_hooks; i++)
+        ARRAY_PUSH(v->hooks, v->n_hooks, xstrdup(record->hooks[i]));
+    CODEC_SET(v, guards, record->guards);
+    l->generation++;
+    return 0;
+}
+
+struct policy_traits library_get_traits(const Skein__PolicyVersion *v)
+{
+    if (v->n_hooks == 0)
+        return policy_traits_from_source((const char *)v->source.data, v->source.len);
+    return policy_traits_from_hooks(v->hooks, v->n_hooks, v->guards);
+}
+
 static int apply_shadow(struct library *l, const struct library_command *c, const Skein__Vote *vote,
                         struct err *err)
 {

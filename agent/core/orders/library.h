@@ -17,6 +17,7 @@
 #include <stddef.h>
 
 #include "agent/core/orders/command.h"
+#include "planner/core/model/policy_traits.h"
 #include "proto/base/util.h"
 #include "proto/skein.pb-c.h"
 
@@ -75,6 +76,10 @@ unsigned library_generation(const struct library *l);
 
 /* 0, or refused and nothing changed. */
 int library_put(struct library *l, const Skein__PolicyPut *put, msec at, struct err *err);
+/* Records the hooks of the active or the previous version that has this digest. */
+int library_record_hooks(struct library *l, const Skein__PolicyHooks *record, struct err *err);
+/* Searches the source if the version's hooks have not been recorded. */
+struct policy_traits library_get_traits(const Skein__PolicyVersion *v);
 int library_apply(struct library *l, const struct library_command *c,
                   const ProtobufCBinaryData *envelope, msec at, struct err *err);
 /* Returns 0 if library_apply() will accept this policy-switch. */

@@ -232,6 +232,14 @@ static void retain(struct state *st)
     st->n_plans = kept;
 }
 
+static int apply_policy_hooks(struct state *st, const Skein__PolicyHooks *record, struct err *err)
+{
+    if (state_require_cluster_version(st, CLUSTER_VERSION_0_8, "a record of hooks", err) < 0)
+        return -(int)err->code;
+    st->last.kind = STATE_HOSTS; /* neither is audited */
+    return library_record_hooks(st->library, record, err);
+}
+
 static int apply_policy(struct state *st, const Skein__PolicyPut *put, struct err *err)
 {
     if (library_put(st->library, put, st->last.at, err) < 0)
@@ -307,6 +315,8 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
         return state_0_7_forget_stopped_vms(st, entry->forget_stopped_vms, err);
     case SKEIN__ENTRY__KIND_CLUSTER_VERSION:
         return state_apply_cluster_version(st, entry->cluster_version, err);
+    case SKEIN__ENTRY__KIND_POLICY_HOOKS:
+        return apply_policy_hooks(st, entry->policy_hooks, err);
     case SKEIN__ENTRY__KIND_RELEASES:
         return state_apply_releases(st, entry->releases, err);
     case SKEIN__ENTRY__KIND__NOT_SET:

@@ -1,0 +1,54 @@
+#include "planner/core/model/policy_traits.h"
+
+#include "planner/core/model/policy_text.h"
+#include "proto/canon.h"
+
+static bool mentions(const char *source, size_t len, const char *word)
+{
+    return memmem(source, len, word, strlen(word)) != NULL;
+}
+
+static void add_hook(struct policy_traits *traits, const char *hook)
+{
+    static const char *const shared[] = {"allow", "prefer", "limits", NULL};
+    if (text_is(hook, "trigger"))
+        traits->has_trigger = true;
+    else if (text_is(hook, "plan"))
+        traits->has_plan = true;
+    else if (texts_contain(shared, hook))
+        traits->has_shared_hooks = true;
+}
+
+struct policy_traits policy_traits_from_hooks(char *const *hooks, size_t n_hooks, bool guards)
+{
+    struct policy_traits traits = {.guards = guards};
+    for (size_t i = 0; i < n_hooks; i++)
+        add_hook(&traits, hooks[i]);
+    return traits;
+}
+
+struct policy_traits policy_traits_from_source(const char *source, size_t len)
+{
+    static const char *const hooks[] = {"trigger", "plan", "allow", "prefer", "limits"};
+    struct policy_traits traits = {.guards = mentions(source, len, "guards")};
+    if (!policy_text_has_api_2(source, len)) {
+        traits.has_trigger = true;
+        return traits;
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(hooks); i++)
+        if (mentions(source, len, hooks[i]))
+            add_hook(&traits, hooks[i]);
+    return traits;
+}
+
+struct policy_traits policy_traits_from_json(const json_t *item)
+{
+    const json_t *hooks = json_object_get(item, "hooks");
+    const char *source = text_of(item, "source");
+    if (json_array_size(hooks) == 0)
+        return policy_traits_from_source(source, strlen(source));
+    struct policy_traits traits = {.guards = json_path_is_true(item, "guards")};
+    JSON_EACH (hook, hooks)
+        add_hook(&traits, or_empty(json_string_value(hook)));
+    return traits;
+}
