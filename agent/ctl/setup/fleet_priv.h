@@ -42,9 +42,9 @@ void fleet_write_context(const struct fleet *f);
 /* Returns an admin whose key is in the identity directory, preferably that of --admin, or NULL. */
 const char *fleet_find_admin_with_private_key(const struct fleet *f);
 
-/* ---- fleet_emergencies.c ---- */
+/* ---- fleet_orders.c ---- */
 
-int fleet_offer_emergency_approval(const struct ssh *ssh, const struct fleet *f, struct err *err);
+int fleet_offer_orders(const struct ssh *ssh, const struct fleet *f, struct err *err);
 
 /* ---- fleet_ha.c ---- */
 

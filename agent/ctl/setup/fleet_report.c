@@ -126,7 +126,7 @@ static int configure(const struct ssh *ssh, const struct fleet *f, struct ssh_ta
                      json_t *applied, struct err *err)
 {
     if (fleet_apply_storage_settings(ssh, f, applied, err) < 0 ||
-        fleet_offer_emergency_approval(ssh, f, err) < 0)
+        fleet_offer_orders(ssh, f, err) < 0)
         return -(int)err->code;
     int rc = fleet_offer_ha(ssh, f, err);
     if (rc > 0) /* the hosts now install their start gates */
