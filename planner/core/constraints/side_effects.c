@@ -35,17 +35,52 @@ static enum fit_code refuse_network(const struct model *m, const struct model_vm
                      SHELL("skein config set " NETWORK_MOVABLE_KEY " %s", names.data));
 }
 
+/* Returns the VM's i-th network if it ends at the host and network.movable does not list it. */
+static const struct model_network *find_unlisted_network(const struct model *m,
+                                                         const struct model_vm *vm, int i)
+{
+    const struct model_network *network =
+        network_find_local(&m->hosts[vm->host], vm->networks.items[i]);
+    return network != NULL && !network_is_movable(m, network->name) ? network : NULL;
+}
+
+enum fit_code side_effects_check_networks(const struct model *m, const struct model_vm *vm,
+                                          struct fit_refusal *ret)
+{
+    for (int i = 0; i < vm->networks.n; i++) {
+        const struct model_network *network = find_unlisted_network(m, vm, i);
+        if (network != NULL)
+            return refuse_network(m, vm, network, ret);
+    }
+    return FIT_OK;
+}
+
+/* Behind NAT or on an isolated network, a guest still works until a restore returns it. A routed
+ * guest is cut off in both directions, which is no better than leaving it on the host. */
+static enum fit_code check_drain(const struct model *m, const struct model_vm *vm,
+                                 struct fit_refusal *ret)
+{
+    if (vm->accepts_network_loss)
+        return FIT_OK;
+    for (int i = 0; i < vm->networks.n; i++) {
+        const struct model_network *network = find_unlisted_network(m, vm, i);
+        if (network != NULL && network->forward == FORWARD_ROUTE)
+            return refuse_network(m, vm, network, ret);
+    }
+    return FIT_OK;
+}
+
 enum fit_code side_effects_check(const struct model *m, const struct model_vm *vm,
                                  struct fit_refusal *ret)
 {
     const struct model_host *host = &m->hosts[vm->host];
-    if (!m->is_automatic || host->state == HOST_DRAINING || fit_network_source_is_absent(host))
+    if (host->state == HOST_DRAINING)
+        return check_drain(m, vm, ret);
+    if (!m->is_automatic || fit_network_source_is_absent(host))
         return FIT_OK;
-    for (int i = 0; i < vm->networks.n; i++) {
-        const struct model_network *network = network_find_local(host, vm->networks.items[i]);
-        if (network != NULL && !network_is_movable(m, network->name))
-            return refuse_network(m, vm, network, ret);
-    }
+    enum fit_code code = side_effects_check_networks(m, vm, ret);
+    if (code != FIT_OK)
+        return code;
     /* A guest that was just created may still be reading its cloud-init image. */
     const char *drive = side_effects_ejected_drive(vm);
     if (drive == NULL)
@@ -142,6 +177,16 @@ static void add_file_changes(json_t *doc, const struct model *m, const struct pl
     }
 }
 
+/* Skein's own migrations use TLS, but it can neither choose nor see what a manager uses. */
+static void add_manager(json_t *doc, const struct model_vm *vm)
+{
+    _cleanup_(freep) char *text =
+        xasprintf("%s performs the migration, which is not encrypted unless %s is configured to "
+                  "encrypt it",
+                  vm->manager, vm->manager);
+    add_caution(doc, vm, text);
+}
+
 void side_effects_put_cautions(json_t *doc, const struct model *m, const struct planner_result *r)
 {
     for (int i = 0; i < r->n_actions; i++) {
@@ -156,6 +201,8 @@ void side_effects_put_cautions(json_t *doc, const struct model *m, const struct 
             add_drawbacks(doc, m, r, a);
             add_file_changes(doc, m, a);
         }
+        if (a->type == PLAN_MIGRATE && m->vms[a->vm].carried)
+            add_manager(doc, &m->vms[a->vm]);
         if (a->type == PLAN_COPY_STORAGE)
             add_caution(doc, &m->vms[a->vm], FILE_CHANGES_OF_POOL_MOVE);
     }

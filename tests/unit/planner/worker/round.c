@@ -87,6 +87,26 @@ static void a_vm_that_cannot_move_keeps_its_host_alone_back(void **state _unused
     assert_string_equal(blocked(f, 0, "code"), "DEVICE");
 }
 
+static void a_guest_leaves_a_nat_network_only_if_that_is_allowed(void **state _unused_)
+{
+    _cleanup_json_ json_t *s = fleet(4, 8);
+    for (size_t i = 0; i < 4; i++) {
+        set(s, "hosts", i, "networks", json_pack("[s]", "default"));
+        set(s, "hosts", i, "connectivity",
+            json_pack("[{s:s, s:s, s:s}]", "name", "default", "uplink", "none", "forward", "nat"));
+    }
+    set(s, "vms", 0, "networks", json_pack("[s]", "default"));
+    _cleanup_json_ json_t *f = forecast(s, 1, 0);
+    assert_int_equal(size_of(f, "waves"), 3);
+    assert_string_equal(blocked(f, 0, "vm"), "vm0");
+    assert_string_equal(blocked(f, 0, "code"), "LOCAL_NETWORK");
+    assert_non_null(strstr(blocked(f, 0, "relax"), "skein config set network.movable default"));
+
+    json_object_set_new(s, "movable_networks", json_pack("[s]", "default"));
+    _cleanup_json_ json_t *allowed = forecast(s, 1, 0);
+    assert_int_equal(size_of(allowed, "waves"), 4);
+}
+
 static void no_turn_takes_the_reserve(void **state _unused_)
 {
     _cleanup_json_ json_t *s = fleet(4, 68), *without = forecast(s, 1, 0),
@@ -150,6 +170,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_first_hosts_vms_move_twice),
         cmocka_unit_test(a_vm_that_cannot_move_keeps_its_host_alone_back),
+        cmocka_unit_test(a_guest_leaves_a_nat_network_only_if_that_is_allowed),
         cmocka_unit_test(no_turn_takes_the_reserve),
         cmocka_unit_test(empty_hosts_can_fail_too),
         cmocka_unit_test(no_turn_takes_the_voters_majority),
