@@ -358,6 +358,19 @@ static int confirm_without_heir(const struct roster_preview *preview,
                    "enable with a key and a certificate that stay valid");
 }
 
+/* Without the lists, any admin may be the one who has enabled high availability. */
+static bool may_stop_ha_unseen(const struct change *c, const struct affected *affected)
+{
+    if (affected->failure.code == ERR_OK)
+        return false;
+    for (size_t i = 0; i < c->a->roster->n_people; i++) {
+        _cleanup_json_ json_t *signer = json_pack("{s:s}", "person", c->a->roster->people[i].name);
+        if (effect_on(c, signer, ROLE_ADMIN) != EFFECT_NONE)
+            return true;
+    }
+    return false;
+}
+
 /* Shows what the change affects, and takes it over. Adds "ends" and "taken_over" to the result. */
 static int settle(struct roster_preview *preview, const struct change *c,
                   const struct affected *affected, struct err *err)
@@ -374,13 +387,18 @@ static int settle(struct roster_preview *preview, const struct change *c,
     }
     if (preview->lets_end)
         return 0;
-    if (!has_heir)
-        return confirm_without_heir(preview, affected, err);
-    /* Without any agent, the change is only written to the identity directory. */
-    if (affected->failure.code != ERR_OK && preview->cli != NULL)
+    if (!preview->restores_ha && may_stop_ha_unseen(c, affected))
         return err_set(err, ERR_UNAVAILABLE,
                        "nothing was signed, because this change may stop high availability; run "
-                       "the command again, or add --no-take-over");
+                       "the command where an agent answers, or add --no-take-over and run skein ha "
+                       "enable again afterwards");
+    if (!has_heir)
+        return confirm_without_heir(preview, affected, err);
+    /* A working agent can list what there is to take over at the next attempt. */
+    if (affected->failure.code != ERR_OK && preview->cli != NULL)
+        return err_set(err, ERR_UNAVAILABLE,
+                       "nothing was signed, because the agent has not said what this change ends; "
+                       "run the command again, or add --no-take-over");
     if (json_array_size(taken_over) == 0)
         return 0;
     if (confirm_handover(preview, affected, err) < 0)
@@ -461,7 +479,14 @@ int roster_preview_revocation(struct roster_preview *preview, const struct autho
         return 0;
     list_affected(preview->cli, &change, &affected);
     show(preview->to, &affected, false, ends, NULL);
-    if (preview->lets_end || find_item(&affected, HIGH_AVAILABILITY) == NULL)
+    if (preview->lets_end)
+        return 0;
+    if (may_stop_ha_unseen(&change, &affected))
+        return err_set(err, ERR_UNAVAILABLE,
+                       "nothing was revoked, because this may stop high availability; run the "
+                       "command where an agent answers, or add --force and run skein ha enable "
+                       "again afterwards");
+    if (find_item(&affected, HIGH_AVAILABILITY) == NULL)
         return 0;
     return err_set(err, ERR_CONFLICT,
                    "nothing was revoked, because high availability would stop; first take it over "

@@ -68,6 +68,14 @@ static void expect(int (*command)(int, char **), const char *line, int status, c
         assert_ptr_equal(strchr(text, '\n'), text + strlen(text) - 1); /* one line */
 }
 
+/* The preview precedes this error. */
+static void expect_ha_refusal(int (*command)(int, char **), const char *line)
+{
+    assert_int_equal(run(command, line), 1);
+    _cleanup_(freep) char *text = output();
+    assert_non_null(strstr(text, "may stop high availability"));
+}
+
 static int set_up(void **state)
 {
     (void)state;
@@ -403,6 +411,9 @@ static void roster_changes_by_its_threshold(void **state)
     _cleanup_json_ json_t *body = shown();
     assert_int_equal(json_integer_value(json_object_get(body, "version")), 5);
     assert_int_equal(json_array_size(json_object_get(body, "gates")), 1);
+    /* No agent can say who has enabled high availability. */
+    expect_ha_refusal(cmd_roster, "roster set --directory @/ro --admin ann --remove bob");
+    expect_ha_refusal(cmd_cert, "cert revoke --directory @/ro --person bob");
     /* From now on two sign: the change itself is one that the new threshold binds. */
     expect(cmd_roster, "roster set --directory @/ro --admin ann --threshold 2", 0,
            "needs more signatures");
