@@ -31,7 +31,7 @@
 
 #define FILE_CHANGES_OF_POOL_MOVE                                                                  \
     "the new file is not preallocated, and gets the old file's owner, group, mode and ACL only "   \
-    "if both pools are local"
+    "if the pool lets root set them, unlike NFS with root_squash"
 
 /* Returns what a migration to the host changes because of this need, or NULL. The text does not
  * name the VM, so that VMs can share it. The caller frees it. */

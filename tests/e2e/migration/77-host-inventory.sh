@@ -105,8 +105,10 @@ lab exec hv1 sh -ec 'qemu-img create -q -f qcow2 "$0" 16M && chown nobody:backup
 start_vm lent "$(disk_xml $LOCAL/lent.qcow2 vda)"
 check "the VM migrates" migrated --copy-storage lent hv2
 check "its disk moves to another pool" migrated --storage vda=fast lent
+check "then to shared storage" migrated --storage vda=shared lent
+check "and back" migrated --storage vda=fast lent
 virsh_on hv2 destroy lent >/dev/null
-check "and gets its owner back" prints nobody:backup lab exec hv2 sh -c 'stat -c %U:%G /var/lib/libvirt/fast/*'
+check "it gets its owner back" prints nobody:backup lab exec hv2 sh -c 'stat -c %U:%G /var/lib/libvirt/fast/*'
 
 # ---- a disk as QEMU sees it, and a port of the host
 lab exec hv1 sh -ec 'truncate -s 16M "$0" && qemu-io -f raw -c "write -q -P 7 15M 1M" "$0"' $LOCAL/grown.raw

@@ -167,12 +167,10 @@ static int prepare_copy(virDomainPtr dom, const struct disk_state *s, const stru
     if (disk_check_approved(&check, move->files, err) < 0 ||
         disk_check_move(&check, s->cap, NULL, 0, err) < 0)
         return -(int)err->code;
-    subject.d.vm->state = SKEIN__VM_STATE__VM_RUNNING;
-    likeness_describe(subject.host, subject.d.vm);
     const Skein__DiskImage *disk =
         FIND_POINTER_BY_TEXT(subject.d.vm->disks, subject.d.vm->n_disks, target, move->how.disks);
-    if (disk != NULL && likeness_create_empty(virDomainGetConnect(dom), s->pool, s->copy,
-                                              disk->attributes, subject.host, err) < 0)
+    if (disk != NULL && likeness_create_empty(virDomainGetConnect(dom), s->pool, s->copy, disk,
+                                              subject.host, err) < 0)
         return -(int)err->code;
     *ret = xasprintf("<disk type='file'><driver name='qemu' type='%s'/>"
                      "<source file='%s'>%s</source></disk>",

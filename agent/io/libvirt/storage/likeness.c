@@ -230,15 +230,40 @@ int likeness_complete(const char *path, const Skein__FileAttributes *a,
     return file_attributes_set_acl(path, a, inherited_read_qemu_account(here), err);
 }
 
+/* Returns NULL unless the disk is a file on this machine. */
+static Skein__FileAttributes *read_disk_in_use(const Skein__DiskImage *disk,
+                                               const Skein__HostCapability *here)
+{
+    Skein__VmDetail *vm = codec_new_message(&skein__vm_detail__descriptor); /* for unused needs */
+    CODEC_SET(vm, state, SKEIN__VM_STATE__VM_RUNNING);
+    const struct original o = {vm, inherited_read_qemu_account(here),
+                               inherited_read_guarantees(here)};
+    Skein__FileAttributes *a = NULL;
+    if (o.guarantees != 0 && disk->path != NULL)
+        a = describe_file(&o, disk->target, disk->path, true);
+    skein__vm_detail__free_unpacked(vm, NULL);
+    return a;
+}
+
+/* libvirt must lend the file to QEMU, which a file server with root_squash forbids. */
+static bool can_be_lent(const char *path, struct account qemu)
+{
+    struct stat st;
+    if (stat(path, &st) < 0 || chown(path, qemu.user, qemu.group) < 0)
+        return false;
+    return chown(path, st.st_uid, st.st_gid) == 0;
+}
+
 int likeness_create_empty(virConnectPtr conn, const struct host_pool *pool, const char *path,
-                          const Skein__FileAttributes *a, const Skein__HostCapability *here,
+                          const Skein__DiskImage *original, const Skein__HostCapability *here,
                           struct err *err)
 {
     _cleanup_pool_ virStoragePoolPtr handle = NULL;
-    if (a == NULL || pool->shared) /* a file server may not let root choose the owner */
+    _cleanup_(attributes_drop) Skein__FileAttributes *a = read_disk_in_use(original, here);
+    if (a == NULL)
         return 0;
-    if (access(path, F_OK) ==
-        0) /* from an earlier attempt; libvirt refuses it unless it is empty */
+    /* The file is from an earlier attempt, and libvirt refuses it unless it is empty. */
+    if (access(path, F_OK) == 0)
         return 0;
     if (pool_open_for_creation(conn, pool->xml.name, path, &handle, err) < 0)
         return -(int)err->code;
@@ -248,9 +273,15 @@ int likeness_create_empty(virConnectPtr conn, const struct host_pool *pool, cons
                                            "<target><format type='raw'/>%s</target></volume>",
                                            name, permissions);
     _cleanup_volume_ virStorageVolPtr volume = virStorageVolCreateXML(handle, xml, 0);
+    if (volume == NULL && pool->shared) /* the server has refused the owner */
+        return 0;
     if (volume == NULL)
         return libvirt_error(err, "cannot create %s", path);
-    return likeness_complete(path, a, here, err);
+    if (!pool->shared || can_be_lent(path, inherited_read_qemu_account(here)))
+        return likeness_complete(path, a, here, err);
+    if (virStorageVolDelete(volume, 0) < 0)
+        return libvirt_error(err, "cannot delete %s", path);
+    return 0;
 }
 
 int likeness_remote_permissions_xml(const char *path, virConnectPtr here, virConnectPtr there,

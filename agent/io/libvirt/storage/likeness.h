@@ -23,10 +23,11 @@ char *likeness_permissions_xml(const Skein__FileAttributes *a, const Skein__Host
 int likeness_complete(const char *path, const Skein__FileAttributes *a,
                       const Skein__HostCapability *here, struct err *err);
 
-/* Prepares the copy of a pool move. libvirt fills an empty file and keeps its attributes, but gives
- * a file that it creates to QEMU. Does nothing without attributes, or in a shared pool. */
+/* Prepares the copy of a running VM's disk in a pool move. libvirt fills an empty file and keeps
+ * its attributes, but gives a file that it creates to QEMU. Creates nothing if the original is no
+ * file, or if a file server does not let root choose the owner. */
 int likeness_create_empty(virConnectPtr conn, const struct host_pool *pool, const char *path,
-                          const Skein__FileAttributes *a, const Skein__HostCapability *here,
+                          const Skein__DiskImage *original, const Skein__HostCapability *here,
                           struct err *err);
 
 /* Sets *ret to the <permissions> element for a copy of a local file on the host of `there`. */
