@@ -4,9 +4,11 @@
  *
  *   <hold until="2030-12-24T22:00:00Z" reason="nightly backup"/>
  *   <ignore until="2030-12-24T22:00:00Z" last_index="4"/>
+ *   <backup until="2030-12-24T22:00:00Z"><overlay source="/srv/vms/web.backup"/></backup>
  *
  * <ignore> covers the overlays that libvirt has numbered up to last_index, so the overlay of a
- * later backup is still recognised. */
+ * later backup is still recognised. The agent writes <backup>, in the same namespace, to the
+ * persistent definition, because libvirt's numbers end with the VM's run. */
 #ifndef SKEIN_PROTO_LOCAL_HOLD_H
 #define SKEIN_PROTO_LOCAL_HOLD_H
 

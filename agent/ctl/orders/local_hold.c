@@ -122,9 +122,8 @@ int local_hold_ignore_backup_overlays(const char *vm, msec until, struct err *er
     _cleanup_(freep) char *definition = NULL;
     if (read_definition(vm, &definition, err) < 0)
         return -(int)err->code;
-    if (!is_running(definition))
-        return err_set(err, ERR_CONFLICT,
-                       "VM %s is shut off, so its overlays do not count as a backup", vm);
+    if (!is_running(definition)) /* only the agent's record makes its overlays count */
+        return write_metadata(vm, LOCAL_OVERLAYS_URI, "--config", NULL, err);
     _cleanup_(freep) char *element = xasprintf("<ignore until='%s' last_index='%lu'/>",
                                                TIME_TEXT(until), last_image_index(definition));
     return write_metadata(vm, LOCAL_OVERLAYS_URI, "--live", element, err);

@@ -1,5 +1,6 @@
 #include "agent/io/definition/xml_backup.h"
 
+#include "agent/io/definition/xml_disk.h"
 #include "agent/io/definition/xml_priv.h"
 #include "proto/base/quantity.h"
 #include "proto/base/texts.h"
@@ -7,6 +8,8 @@
 #include "proto/local_hold.h"
 
 #define REASON_MAX 60 /* maximum bytes of a hold's reason that a blocker shows */
+/* An overlay that has outlasted both this time and the VM's run is a snapshot that is kept. */
+#define RECORD_LIFETIME_MS (24 * (msec)3600000)
 
 static node_t find_metadata(node_t root, const char *uri)
 {
@@ -72,6 +75,38 @@ static bool has_added_overlay(node_t disk, uint64_t last_ignored)
     return false;
 }
 
+/* Returns the name of the image to which the disk writes, or NULL. */
+static char *read_source(node_t disk)
+{
+    static const char *const attributes[] = {"file", "dev", "volume", "name"};
+    for (size_t i = 0; i < ARRAY_SIZE(attributes); i++) {
+        _xml_text_ name = xml_attr(xml_child(disk, "source"), attributes[i]);
+        if (name != NULL)
+            return xstrdup(name);
+    }
+    return NULL;
+}
+
+static bool is_recorded(node_t record, node_t disk)
+{
+    _cleanup_(freep) char *source = read_source(disk);
+    foreach (overlay, record, "overlay") {
+        _xml_text_ recorded = xml_attr(overlay, "source");
+        if (source != NULL && text_is(recorded, source))
+            return true;
+    }
+    return false;
+}
+
+static bool is_backed_up(node_t root, node_t disk, msec now)
+{
+    msec until;
+    node_t record = find_metadata(root, LOCAL_OVERLAYS_URI);
+    if (has_added_overlay(disk, last_ignored_index(root, now)))
+        return true;
+    return is_recorded(record, disk) && read_until(record, &until) && until > now;
+}
+
 int backup_xml_parse_hold_and_overlays(const char *text, msec now, struct backup_xml *ret,
                                        struct err *err)
 {
@@ -79,11 +114,10 @@ int backup_xml_parse_hold_and_overlays(const char *text, msec now, struct backup
     if (xml_parse("domain", text, "domain", &doc, err) < 0)
         return -(int)err->code;
     node_t root = xmlDocGetRootElement(doc);
-    uint64_t last_ignored = last_ignored_index(root, now);
     *ret = (struct backup_xml){0};
     read_hold(root, now, ret);
     foreach (disk, xml_child(root, "devices"), "disk")
-        if (ret->overlaid_disk == NULL && has_added_overlay(disk, last_ignored))
+        if (ret->overlaid_disk == NULL && is_backed_up(root, disk, now))
             ret->overlaid_disk = xml_clean_attr(xml_child(disk, "target"), "dev");
     return 0;
 }
@@ -93,4 +127,33 @@ void backup_xml_done(struct backup_xml *b)
     free(b->overlaid_disk);
     free(b->hold_reason);
     *b = (struct backup_xml){0};
+}
+
+bool backup_xml_update_record(const char *live, const char *persistent, msec now, char **ret)
+{
+    _cleanup_(xmlFreeDocp) xmlDoc *live_doc = NULL, *persistent_doc = NULL;
+    _cleanup_(buf_done) struct buf overlays = {0};
+    struct err ignored; /* an unparsable definition already blocks the migration */
+    if (xml_parse("domain", live, "domain", &live_doc, &ignored) < 0 ||
+        xml_parse("domain", persistent, "domain", &persistent_doc, &ignored) < 0)
+        return false;
+    node_t root = xmlDocGetRootElement(live_doc);
+    node_t record = find_metadata(xmlDocGetRootElement(persistent_doc), LOCAL_OVERLAYS_URI);
+    bool is_complete = true;
+    foreach (disk, xml_child(root, "devices"), "disk") {
+        _cleanup_(freep) char *source = read_source(disk);
+        if (source == NULL || !is_backed_up(root, disk, now))
+            continue;
+        _cleanup_(freep) char *escaped = disk_xml_escape(source);
+        buf_addf(&overlays, "<overlay source='%s'/>", escaped);
+        is_complete = is_complete && is_recorded(record, disk);
+    }
+    *ret = NULL;
+    if (overlays.len == 0)
+        return record != NULL;
+    if (is_complete)
+        return false;
+    *ret = xasprintf("<backup until='%s'>%s</backup>", TIME_TEXT(now + RECORD_LIFETIME_MS),
+                     overlays.data);
+    return true;
 }

@@ -6,7 +6,8 @@
  * libvirt numbers a running VM's images (attribute "index") in the order in which it opens them,
  * and opens an existing chain from the top down. An image with a higher index than its backing file
  * was therefore added while the VM ran, unlike the overlay of a linked clone. The indexes survive a
- * restart of libvirt, so the agent needs no record of its own. */
+ * restart of libvirt, but not a shutdown of the VM. The persistent definition therefore gets a
+ * record of such overlays (proto/local_hold.h). */
 #ifndef SKEIN_AGENT_IO_DEFINITION_XML_BACKUP_H
 #define SKEIN_AGENT_IO_DEFINITION_XML_BACKUP_H
 
@@ -26,5 +27,9 @@ struct backup_xml {
 int backup_xml_parse_hold_and_overlays(const char *text, msec now, struct backup_xml *ret,
                                        struct err *err);
 void backup_xml_done(struct backup_xml *b);
+
+/* Compares the record in the persistent definition with the running VM's overlays. Returns true if
+ * it must change, and sets *ret to the new element, or to NULL for none. The caller frees it. */
+bool backup_xml_update_record(const char *live, const char *persistent, msec now, char **ret);
 
 #endif

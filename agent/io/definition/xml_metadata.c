@@ -192,6 +192,8 @@ static bool is_meant_for_skein(node_t n)
     if (n->ns != NULL && (text_is((const char *)n->ns->href, LOCAL_HOLD_URI) ||
                           text_is((const char *)n->ns->href, LOCAL_OVERLAYS_URI)))
         return false; /* xml_backup.c reads these */
+    if (n->ns != NULL && text_is((const char *)n->ns->href, XML_AUTOSTART_URI))
+        return false;
     if (n->ns != NULL)
         return strcasestr((const char *)n->ns->href, "skein.dev") != NULL ||
                strcasecmp((const char *)n->ns->href, "skein") == 0;

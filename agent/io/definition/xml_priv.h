@@ -13,6 +13,9 @@
 #define XML_ITEMS_MAX 1024
 #define XML_BYTES_MAX (UINT64_C(1) << 60)
 
+/* The metadata in which libvirt/vm/autostart.c records a suspended autostart. */
+#define XML_AUTOSTART_URI "https://skein.dev/suspended-autostart/1"
+
 typedef const xmlNode *node_t;
 
 DEFINE_CLEANUP(xmlDoc, xmlFreeDoc)

@@ -83,6 +83,8 @@ static int describe(const struct libvirt_call *call, virDomainPtr dom, struct do
         return 0;
     if (!pools->far) {
         follow_autostart(dom, text, w);
+        if (xml->active)
+            backup_record_overlays(dom, text);
         libvirt_digest_definition(dom, text, xml->vm);
     }
     if (xml->active)

@@ -1,8 +1,7 @@
 #include "agent/io/libvirt/vm/autostart.h"
 
+#include "agent/io/definition/xml_priv.h"
 #include "agent/io/libvirt/libvirt.h"
-
-#define RECORD_URI "https://skein.dev/suspended-autostart/1"
 
 int autostart_suspend(virDomainPtr dom, struct err *err)
 {
@@ -13,7 +12,7 @@ int autostart_suspend(virDomainPtr dom, struct err *err)
         return 0;
     /* The record comes first, so that an interruption cannot lose the flag. */
     if (virDomainSetMetadata(dom, VIR_DOMAIN_METADATA_ELEMENT, "<suspended/>", "skein-autostart",
-                             RECORD_URI, VIR_DOMAIN_AFFECT_CONFIG) < 0 ||
+                             XML_AUTOSTART_URI, VIR_DOMAIN_AFFECT_CONFIG) < 0 ||
         virDomainSetAutostart(dom, 0) < 0)
         return libvirt_error(err, "cannot suspend the autostart of VM %s", virDomainGetName(dom));
     return 0;
@@ -21,10 +20,10 @@ int autostart_suspend(virDomainPtr dom, struct err *err)
 
 int autostart_resume(virDomainPtr dom, const char *xml, struct err *err)
 {
-    if (strstr(xml, RECORD_URI) == NULL || virDomainIsPersistent(dom) <= 0)
+    if (strstr(xml, XML_AUTOSTART_URI) == NULL || virDomainIsPersistent(dom) <= 0)
         return 0;
     if (virDomainSetAutostart(dom, 1) < 0 ||
-        virDomainSetMetadata(dom, VIR_DOMAIN_METADATA_ELEMENT, NULL, NULL, RECORD_URI,
+        virDomainSetMetadata(dom, VIR_DOMAIN_METADATA_ELEMENT, NULL, NULL, XML_AUTOSTART_URI,
                              VIR_DOMAIN_AFFECT_LIVE | VIR_DOMAIN_AFFECT_CONFIG) < 0)
         return libvirt_error(err, "cannot restore the autostart of VM %s", virDomainGetName(dom));
     return 0;

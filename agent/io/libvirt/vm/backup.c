@@ -48,6 +48,26 @@ void backup_add_migration_blocker(const char *text, Skein__VmDetail *vm)
         xml_add_blocker(vm, "BACKUP", REMEDY, "%s", evidence);
 }
 
+void backup_record_overlays(virDomainPtr dom, const char *text)
+{
+    _cleanup_(freep) char *element = NULL;
+    _cleanup_(freep) char *persistent = virDomainGetXMLDesc(dom, VIR_DOMAIN_XML_INACTIVE);
+    virDomainJobInfo job;
+    struct err err = {0};
+    if (persistent == NULL || !backup_xml_update_record(text, persistent, clock_wall(), &element))
+        return;
+    if (virDomainIsPersistent(dom) <= 0)
+        return;
+    /* The change would wait up to 30 s for a migration or a save to end. */
+    if (virDomainGetJobInfo(dom, &job) < 0 || job.type != VIR_DOMAIN_JOB_NONE)
+        return;
+    if (virDomainSetMetadata(dom, VIR_DOMAIN_METADATA_ELEMENT, element, "skein-overlays",
+                             LOCAL_OVERLAYS_URI, VIR_DOMAIN_AFFECT_CONFIG) == 0)
+        return;
+    libvirt_error(&err, "cannot record the overlays of VM %s", virDomainGetName(dom));
+    log_warn("%s", err.msg);
+}
+
 bool backup_drop_other_blockers_if_active(Skein__VmDetail *vm)
 {
     size_t kept = 0;

@@ -11,6 +11,10 @@
  * current XML. */
 void backup_add_migration_blocker(const char *text, Skein__VmDetail *vm);
 
+/* Keeps the record of a running VM's backup overlays current, so that they still count after a
+ * shutdown. `text` is the VM's current XML. A failure is logged, and the next call tries again. */
+void backup_record_overlays(virDomainPtr dom, const char *text);
+
 /* If the VM is being backed up, removes its other blockers and returns true. Their remedies could
  * damage the backup, and a permanent blocker would allow a drain to shut the VM down. */
 bool backup_drop_other_blockers_if_active(Skein__VmDetail *vm);

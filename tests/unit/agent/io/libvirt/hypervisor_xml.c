@@ -63,6 +63,20 @@ static void recorded_domain_is_understood(void **state)
     domain_xml_done(&d);
 }
 
+static void the_agents_own_records_cause_no_warning(void **state _unused_)
+{
+    static const char text[] =
+        "<domain type='kvm'><name>g1</name><uuid>00000000-0000-4000-8000-000000000001</uuid>"
+        "<memory unit='KiB'>65536</memory><vcpu>1</vcpu><metadata>"
+        "<a:suspended xmlns:a='https://skein.dev/suspended-autostart/1'/>"
+        "<b:backup xmlns:b='https://skein.dev/overlays/1'/></metadata></domain>";
+    struct err err = {0};
+    struct domain_xml d;
+    assert_ok(domain_xml_parse(text, &d, &err), &err);
+    assert_string_equal(or_empty(d.warning), "");
+    domain_xml_done(&d);
+}
+
 static void check_rich_metadata(const Skein__VmDetail *vm)
 {
     assert_string_equal(vm->owner, "sh&op");
@@ -707,6 +721,7 @@ int main(void)
         cmocka_unit_test(only_narrow_pins_dedicate_cpus),
         cmocka_unit_test(an_nfs_export_is_also_known_by_its_address),
         cmocka_unit_test(recorded_domain_is_understood),
+        cmocka_unit_test(the_agents_own_records_cause_no_warning),
         cmocka_unit_test(rich_domain_is_understood),
         cmocka_unit_test(baseline_is_read),
         cmocka_unit_test(bad_metadata_is_a_warning),

@@ -101,6 +101,12 @@ static void networks_differ_in_isolation_and_vlan_only(void **state _unused_)
 #define IGNORE(until, index)                                                                       \
     "<s:ignore xmlns:s='" LOCAL_OVERLAYS_URI "' until='" until "' last_index='" index "'/>"
 
+#define RECORD(until, source)                                                                      \
+    "<s:backup xmlns:s='" LOCAL_OVERLAYS_URI "' until='" until "'><s:overlay source='" source      \
+    "'/></s:backup>"
+#define DOMAIN(metadata, disks)                                                                    \
+    "<domain><metadata>" metadata "</metadata><devices>" disks "</devices></domain>"
+
 static struct backup_xml parse_backup(const char *metadata, const char *disks)
 {
     struct backup_xml b;
@@ -128,6 +134,10 @@ static void only_an_overlay_that_was_added_later_is_found(void **state _unused_)
         {IGNORE("2030-01-01T01:00:00Z", "2"), DISK("2", BELOW("1", END)), false},
         {IGNORE("2029-12-31T23:00:00Z", "2"), DISK("2", BELOW("1", END)), true},
         {IGNORE("2030-01-01T01:00:00Z", "2"), DISK("3", BELOW("2", BELOW("1", END))), true},
+        {RECORD("2030-01-01T01:00:00Z", "/top"), DISK("", BELOW("", END)), true},
+        {RECORD("2030-01-01T01:00:00Z", "/top"), DISK("1", BELOW("2", END)), true}, /* restarted */
+        {RECORD("2030-01-01T01:00:00Z", "/committed"), DISK("1", END), false},
+        {RECORD("2029-12-31T23:00:00Z", "/top"), DISK("1", BELOW("2", END)), false},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
@@ -135,6 +145,22 @@ static void only_an_overlay_that_was_added_later_is_found(void **state _unused_)
             parse_backup(cases[i].metadata, cases[i].disks);
         assert_int_equal(b.overlaid_disk != NULL, cases[i].is_found);
     }
+}
+
+static void the_record_follows_the_overlays(void **state _unused_)
+{
+    static const char overlaid[] = DOMAIN("", DISK("2", BELOW("1", END)));
+    static const char recorded[] = DOMAIN(RECORD("2029-12-31T23:00:00Z", "/top"), "");
+    static const char plain[] = DOMAIN("", DISK("1", END));
+    char *element = NULL;
+    assert_false(backup_xml_update_record(plain, plain, NOW, &element));
+    assert_true(backup_xml_update_record(overlaid, plain, NOW, &element));
+    assert_string_equal(element,
+                        "<backup until='2030-01-02T00:00:00Z'><overlay source='/top'/></backup>");
+    free(element);
+    assert_false(backup_xml_update_record(overlaid, recorded, NOW, &element)); /* not renewed */
+    assert_true(backup_xml_update_record(plain, recorded, NOW, &element));
+    assert_null(element);
 }
 
 static void a_local_hold_lasts_until_its_time(void **state _unused_)
@@ -167,6 +193,7 @@ int main(void)
         cmocka_unit_test(a_filter_includes_the_filters_it_refers_to_but_no_uuid),
         cmocka_unit_test(networks_differ_in_isolation_and_vlan_only),
         cmocka_unit_test(only_an_overlay_that_was_added_later_is_found),
+        cmocka_unit_test(the_record_follows_the_overlays),
         cmocka_unit_test(a_local_hold_lasts_until_its_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
