@@ -174,6 +174,7 @@ fi
 %{_prefix}/lib/skein/skein-bmc
 %{_prefix}/lib/sysusers.d/skein-agent.conf
 %{units}/skein-*
+%{units}/sleep.target.d/
 %{_mandir}/man5/skein-agent.conf.5*
 %{_mandir}/man8/skein-agent.8*
 %{_mandir}/man8/skein-hostd.8*
