@@ -206,6 +206,17 @@ static void order_loss(const struct fence_dispatch *d, const struct fence_contex
         }
 }
 
+/* Reminds the fencer that has powered the host off, because its agent may have restarted since. */
+static void order_power_on(const struct fence_context *c, const Skein__HostRecord *lost)
+{
+    const Skein__FenceChange *off = state_fence_find_power_off(c->state, lost, c->step->now.wall);
+    Skein__FenceOrder order = SKEIN__FENCE_ORDER__INIT;
+    if (off == NULL || off->fencer == NULL || !fence_is_reachable(c, off->fencer))
+        return;
+    order.about = off->about;
+    FENCE_SEND(c->step, off->fencer, ORDER, order, &order);
+}
+
 /* The fencer with the most devices that still need a drill, and then with the most devices. */
 static const char *choose_driller(const struct fence_dispatch *d, const struct fence_context *c,
                                   const char *host)
@@ -283,6 +294,7 @@ void fence_dispatch_tick(struct fence_dispatch *d, const struct fence_context *c
         if (ha_is_lost(host) && !ha_is_proven_lost(host) &&
             (state_fence_verified(c->state, host->host) || has_leases(d, c, host)))
             order_loss(d, c, host);
+        order_power_on(c, host);
     }
     if (fence_drill_is_open(drill, now.wall))
         order_drill(d, c, drill);

@@ -16,8 +16,9 @@
  * of life, the fencer also tries the sanlock leases of its VMs (leases.c).
  *
  * After the proof, the fencer that has cut the power restores it if a majority reports that VMs
- * wait for the host. */
+ * wait for the host. The voters know that fencer, so it continues after a restart of its agent. */
 #include "agent/core/fence/fence_priv.h"
+#include "proto/base/texts.h"
 
 #define WATCH_MIN_MS 2000  /* voters and probes try for this long, however short the timeout is */
 #define RANK_DELAY_MS 3000 /* a fencer leaves this much time to each fencer before it */
@@ -36,8 +37,8 @@
 /* After this many refused logins in a row, the queries pause, so that the account stays usable. */
 #define REFUSALS_MAX 2
 #define REFUSAL_PAUSE_MS (15 * (msec)60000)
-/* A host that has not been needed for this long stays off, because someone may be repairing it. */
-#define POWER_ON_WITHIN_MS (10 * (msec)60000)
+/* If a failure may be a refusal or an outage, one more query follows after a switch's recovery. */
+#define OUTAGE_PAUSE_MS 100000
 #define POWER_ON_ATTEMPTS 4
 #define POWER_ON_RETRY_MS 15000
 
@@ -46,13 +47,14 @@ struct device {
     uint64_t job; /* 0: none is running */
     enum fence_op op;
     Skein__FencePower power;
-    msec status_at;     /* when the last status arrived */
-    msec query_at;      /* when the next one is due */
-    msec off_at;        /* when the last "off" ended; 0: never */
-    bool has_cut_power; /* an "off" has succeeded */
-    uint64_t version;   /* of its file */
-    unsigned refusals;  /* consecutive refused logins */
-    bool distrusted;    /* it has reported "off" while libvirt responded */
+    msec status_at;      /* when the last status arrived */
+    msec query_at;       /* when the next one is due */
+    msec off_at;         /* when the last "off" ended; 0: never */
+    bool has_cut_power;  /* an "off" has succeeded */
+    uint64_t version;    /* of its file */
+    unsigned refusals;   /* consecutive logins that were, or may have been, refused */
+    bool hides_refusals; /* its fence agent reports a refused login like any other failure */
+    bool distrusted;     /* it has reported "off" while libvirt responded */
     char error[FENCE_MESSAGE_SIZE];
 };
 
@@ -118,6 +120,11 @@ static bool is_needed(const Skein__FenceAnswer *a, const void *arg _unused_)
     return a->proven && a->needed;
 }
 
+static bool names_switch(const Skein__FenceAnswer *a, const void *id)
+{
+    return a->proven && text_is(a->device, id);
+}
+
 static bool reaches(const Skein__FenceAnswer *a, const void *arg _unused_)
 {
     return a->open && a->reachable;
@@ -170,6 +177,7 @@ static void take_devices(struct fence_loss *l, const struct step *s, const struc
         snprintf(d->name, sizeof d->name, "%s", own[i]->name);
         snprintf(d->agent, sizeof d->agent, "%s", own[i]->agent);
         d->version = own[i]->version;
+        d->hides_refusals = own[i]->account != 0;
     }
 }
 
@@ -235,7 +243,8 @@ static void probed(struct fence_loss *l, const struct fence_context *c, struct f
             fence_checks_miswired(k, c, l->poll.about->host, d->id);
         } else if (was_alive && !alive) { /* the host may have lost power just now */
             d->power = FENCE_POWER(UNKNOWN);
-            d->query_at = now;
+            if (d->refusals < REFUSALS_MAX)
+                d->query_at = now;
         }
     }
 }
@@ -244,12 +253,22 @@ static msec query_interval(const struct fence_loss *l, const struct fence_contex
                            const struct device *d)
 {
     msec age = c->step->now.mono - l->began;
+    if (d->hides_refusals && d->refusals == REFUSALS_MAX)
+        return OUTAGE_PAUSE_MS;
     if (d->refusals >= REFUSALS_MAX)
         return REFUSAL_PAUSE_MS;
     /* A host that loses power during the timeout need not wait for its end. */
     if (d->power == FENCE_POWER(ON) && c->consent != NULL && age < c->consent->fence_timeout)
         return STATUS_EVERY_MS;
     return MIN(STATUS_EVERY_MS + age / 10, (msec)STATUS_EVERY_MAX_MS);
+}
+
+static bool may_be_refusal(const struct device *d, enum err_code code)
+{
+    /* A fence agent that is not installed has tried no login. */
+    if (code == ERR_OK || code == ERR_NOT_FOUND)
+        return false;
+    return d->hides_refusals || code == ERR_UNAUTHENTICATED;
 }
 
 static void device_answered(struct fence_loss *l, const struct fence_context *c, struct device *d,
@@ -281,7 +300,7 @@ static void device_answered(struct fence_loss *l, const struct fence_context *c,
     if (!failed && d->off_at == 0)
         d->error[0] = '\0';
     d->status_at = now;
-    d->refusals = result->err.code == ERR_UNAUTHENTICATED ? d->refusals + 1 : 0;
+    d->refusals = may_be_refusal(d, result->err.code) ? d->refusals + 1 : 0;
     d->query_at = now + query_interval(l, c, d);
 }
 
@@ -427,13 +446,16 @@ static bool is_switching(const struct fence_loss *l)
 /* ---- after the proof ---- */
 
 /* Returns the device with which this fencer has powered the host off, or NULL. */
-static struct device *find_used_switch(struct fence_loss *l)
+static struct device *find_used_switch(struct fence_loss *l, const struct step *s)
 {
     struct device *found = NULL;
     for (size_t i = 0; i < l->n_devices; i++) {
         struct device *d = &l->devices[i];
         if (d == l->proof && d->off_at != 0)
             return d;
+        /* The "off" was run before this agent restarted. */
+        if (d->off_at == 0 && fence_poll_majority(&l->poll, s, names_switch, d->id))
+            d->has_cut_power = true;
         if (d->has_cut_power) /* another fencer may have been faster with the proof */
             found = d;
     }
@@ -445,15 +467,14 @@ static struct device *find_used_switch(struct fence_loss *l)
 static bool consider_power_on(struct fence_loss *l, const struct fence_context *c)
 {
     struct step *s = c->step;
-    struct device *d = find_used_switch(l);
+    struct device *d = find_used_switch(l, s);
     if (d == NULL || l->is_powered_on)
         return false;
     if (d->job != 0 && d->op == FENCE_OP_ON)
         return true;
     if (l->power_on_attempts == POWER_ON_ATTEMPTS ||
-        s->now.mono - l->proven_at > POWER_ON_WITHIN_MS)
+        s->now.mono - l->proven_at > FENCE_POWER_ON_WITHIN_MS)
         return false;
-    fence_poll_tick(&l->poll, s);
     bool is_wanted =
         fence_poll_majority(&l->poll, s, c->consent->power_on ? is_proven : is_needed, NULL);
     if (!is_wanted || s->now.mono < l->power_on_at)
@@ -475,8 +496,12 @@ bool fence_loss_step(struct fence_loss *l, const struct fence_context *c,
         return false;
     if (l->proven_at == 0 && !is_switching(l) && fence_poll_majority(&l->poll, s, is_proven, NULL))
         l->proven_at = s->now.mono;
-    if (l->proven_at != 0)
-        return consider_power_on(l, c);
+    if (l->proven_at != 0) {
+        fence_poll_tick(&l->poll, s);
+        take_devices(l, s, k);
+        /* While the leader repeats its order, a dropped case would return, and power on again. */
+        return consider_power_on(l, c) || s->now.mono - l->ordered_at <= FENCE_FORGET_MS;
+    }
     if (!is_switching(l) && s->now.mono - l->ordered_at > FENCE_FORGET_MS)
         return false;
     fence_poll_tick(&l->poll, s);

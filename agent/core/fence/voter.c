@@ -4,6 +4,7 @@
 #include "agent/core/fleet/agent_versions.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/hosts.h"
+#include "proto/base/texts.h"
 
 #define PING_EVERY_MS 500
 #define REACHED_FOR_MS 2000 /* after a response, the host counts as reachable */
@@ -222,8 +223,8 @@ static bool is_needed(const struct fence_context *c, const Skein__HostRecord *ho
     return false;
 }
 
-static void answer_loss(struct fence_voter *v, const struct fence_context *c, Skein__FenceAnswer *a,
-                        struct answer_parts *parts)
+static void answer_loss(struct fence_voter *v, const struct fence_context *c, const char *fencer,
+                        Skein__FenceAnswer *a, struct answer_parts *parts)
 {
     const Skein__FenceCase *about = a->about;
     const Skein__HostRecord *record = ha_host(state_ha(c->state), about->host);
@@ -233,6 +234,9 @@ static void answer_loss(struct fence_voter *v, const struct fence_context *c, Sk
     a->proven = ha_is_proven_lost(record);
     a->open = !a->proven;
     if (a->proven) {
+        const Skein__FenceChange *off = state_fence_find_power_off(c->state, record, now.wall);
+        if (off != NULL && text_is(off->fencer, fencer))
+            a->device = off->device;
         CODEC_SET(a, needed, is_needed(c, record));
         return;
     }
@@ -286,7 +290,7 @@ void fence_voter_asked(struct fence_voter *v, const struct fence_context *c, con
     if (ask->about->drill != 0)
         answer_drill(c, &a, &parts);
     else
-        answer_loss(v, c, &a, &parts);
+        answer_loss(v, c, from, &a, &parts);
     size_t n = state_fence_devices(c->state, ask->about->host, &verified);
     a.verified = parts.verified;
     for (size_t i = 0; i < MIN(n, (size_t)FENCE_VERIFIED_MAX); i++)

@@ -6,6 +6,8 @@
 #include "proto/base/texts.h"
 
 #define HOUR_MS 3600000
+/* If the proof takes longer after the grant, an operator may have switched the host off. */
+#define POWER_OFF_WITHIN_MS 60000
 
 static const Skein__FenceState *fence_of(const struct state *st)
 {
@@ -106,13 +108,30 @@ static void verify_device(struct state *st, const Skein__FenceChange *change, co
 
 /* ---- losses ---- */
 
-bool state_fence_granted(const struct state *st, const char *host, uint64_t loss)
+static const Skein__FenceChange *find_grant(const struct state *st, const char *host, uint64_t loss)
 {
     const Skein__FenceState *f = fence_of(st);
     for (size_t i = 0; loss != 0 && i < f->n_grants; i++)
         if (f->grants[i]->about->loss == loss && strcmp(f->grants[i]->about->host, host) == 0)
-            return true;
-    return false;
+            return f->grants[i];
+    return NULL;
+}
+
+bool state_fence_granted(const struct state *st, const char *host, uint64_t loss)
+{
+    return find_grant(st, host, loss) != NULL;
+}
+
+const Skein__FenceChange *state_fence_find_power_off(const struct state *st,
+                                                     const Skein__HostRecord *host, msec wall)
+{
+    if (!ha_is_proven_lost(host) || host->proof->kind != HA_PROOF(FENCE))
+        return NULL;
+    const Skein__FenceChange *granted = find_grant(st, host->host, host->loss);
+    msec proven_at = (msec)host->proof->at_ms;
+    if (granted == NULL || proven_at - (msec)granted->at_ms > POWER_OFF_WITHIN_MS)
+        return NULL;
+    return wall - proven_at <= FENCE_POWER_ON_WITHIN_MS ? granted : NULL;
 }
 
 static bool holds_protected_vm(const struct ha *ha, const char *host)
