@@ -49,6 +49,13 @@ check "woken hosts need not stay up long" skein config set --yes limits.min_up_s
 check "power saving is switched on" enable_saving
 check "the empty voter enters standby" wait_until 120 hv3_sleeps
 
+# Without a quorum, nobody could approve the voter's wake-up.
+PKI=$PEOPLE/../pki
+echo '[{"name": "wakes", "classes": ["wake"], "approvers": 1}]' | as_user tee "$SIM_FOLDER/gates.json" >/dev/null
+skein roster set --directory "$PKI" --gates "$SIM_FOLDER/gates.json" $(as admin) >/dev/null
+check "an approval rule for wake-ups is refused" prints "skein host wake --wait hv3" fails skein cert publish --directory "$PKI"
+skein roster reset --directory "$PKI" >/dev/null
+
 touch "$SIM_FOLDER/broken"
 check "a pause asks for a wake-up" skein power pause --for 1h $(as admin)
 check "the wake-up fails" wait_until 90 wake_has_failed

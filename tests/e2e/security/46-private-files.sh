@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
 # The commands that write files run with the umask 000. No file that other users can read may contain a private key, a join
-# token, a secret setting or the cluster's state.
+# token, a BMC's password, a secret setting or the cluster's state. install/20-small-fleet.sh checks the files of skein setup.
 #
-# needs: simulated
-# duration: 20
-# covers: agent/ctl/common/output agent/ctl/certificates/ agent/ctl/config/ agent/ctl/report/ agent/io/store/db tls/pki/file
+# needs: simulated openssl fence_ipmilan
+# duration: 30
+# covers: agent/ctl/common/output agent/ctl/certificates/ agent/ctl/config/ agent/ctl/fence/ agent/ctl/power/ agent/ctl/report/ agent/io/store/db tls/pki/file
 # shellcheck disable=SC2046
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/sim.sh"
+. "$E2E/lib/bmcs.sh"
 
 SECRET=secret-Zq7Zq7Zq7Zq7
 check "a cluster starts" sim_of_own --hosts 3 --guests 3
@@ -36,6 +37,25 @@ check "user add" signed user add --directory "$PKI" --out bob bob
 check "user renew" signed user renew --directory "$PKI" --out renewed bob
 check "context import" run context import bob
 check "token create" signed token create --host hv9 --root "$PKI/machines.pem" -o json
+
+NET=127.$(<"$CLUSTER/net")
+ISSUER=$CLUSTER/hosts/hv2/issuer
+run cert issuer --directory "$PKI" --host hv2 --out "$ISSUER"
+run cert issue --directory "$PKI" --host hv2 --dns hv2 --ip "$NET.0.2" --agent-only --out "$CLUSTER/hosts/hv2/pki"
+echo "issuer = { listen = \"$NET.0.2:7444\"; cert = \"$ISSUER/issuer.pem\"; key = \"$ISSUER/issuer.key\"; };" >>"$CLUSTER/hosts/hv2/agent.conf"
+sim agent stop hv2
+sim agent start hv2
+join() { skein token create --host hv8 --dns hv8 --root "$PKI/machines.pem" $(as admin) | run join - --from "$NET.0.2:7444" --host hv8 --out joined; }
+check "join" wait_until 30 join
+
+mkdir "$WORK/bmc"
+printf '#!/bin/sh\necho power:1\n' >"$WORK/bmc/chassis"
+chmod +x "$WORK/bmc/chassis"
+start_bmc redfish "$WORK/bmc" "$NET.9.1" 8443
+with_password() { run "$@" --password-file - --directory "$OUT/devices" <<<lab-secret; }
+check "bmc add" wait_until 10 with_password bmc add --yes --local --user fencer "hv2=redfish://$NET.9.1:8443"
+check "fence add" with_password fence add --no-check hv3 fence_ipmilan "ip=$NET.9.2" username=fencer
+
 check "cluster backup" signed cluster backup backup.json
 check "cluster backup to standard output" signed cluster backup -
 check "config export" run config export exported
@@ -47,8 +67,10 @@ check "recover" run recover -c "$CLUSTER/hosts/hv1/agent.conf" --out log.db --ye
 
 # list_secret_files [TEST OF find]...
 list_secret_files() {
-    find "$OUT" "$CLUSTER" -type f "$@" -exec grep -lsaE -e "$SECRET" -e 'PRIVATE KEY-----' -e '"skein\.backup/' -e 'skein1:[a-z]*:' {} +
+    find "$OUT" "$CLUSTER" -type f "$@" -exec grep -lsaE -e "$SECRET" -e lab-secret -e 'PRIVATE KEY-----' -e '"skein\.backup/' -e 'skein1:[a-z]*:' {} +
 }
 leaks_nothing() { ! list_secret_files -perm /044 | grep .; }
-check "the search finds the secrets" prints "$OUT/log.db" list_secret_files
+for file in log.db joined/ devices/hv2.conf devices/hv3.conf; do
+    check "the search finds the secret in $file" prints "$OUT/$file" list_secret_files
+done
 check "no other user can read one" leaks_nothing
