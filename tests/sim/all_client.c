@@ -84,9 +84,13 @@ static bool send(struct sim *s, const char *user, json_t *command, bool is_force
     _cleanup_json_ json_t *owned = command;
     if (command == NULL)
         return false;
+    /* A drawn member takes the same way as the option. That of a shutdown is older. */
+    if (!json_path_equals(command, "type", "cluster-shutdown") &&
+        json_object_del(command, "force") == 0)
+        is_forced = true;
     const struct command_row *row = command_find_definition_by_type(text_of(owned, "type"), NULL);
     _cleanup_(freep) char *route = signed_path(row->route, text_at(command, "plan"));
-    _cleanup_(freep) char *path = xasprintf("%s%s", route, is_forced ? "?force=1" : "");
+    _cleanup_(freep) char *path = is_forced ? people_force(s, route, command) : xstrdup(route);
     msec sent_at = s->now;
     _cleanup_(freep) char *envelope = people_sign(s, user, json_incref(command));
     if (s->conf.trace) {

@@ -126,6 +126,9 @@ static const struct member_recipe {
     {.name = "migrate.start"},
     {.name = "migrate.privileged"},
     {.name = "policy-revert.shadow"},
+    /* all_force() adds these. */
+    {.name = "maintenance.force"},
+    {.name = "restore.force"},
 };
 
 static const struct member_recipe *find_recipe(const json_t *command, const char *member)

@@ -34,6 +34,10 @@ bool ha_libvirt_answers(const struct sim *s, int from, int host)
 static msec use_device(struct sim *s, enum fence_op op, int host, struct hv_result *r)
 {
     const struct ha_sim_host *h = &s->ha->hosts[host];
+    if (h->bmc == BMC_NONE) {
+        err_set(&r->err, ERR_NOT_FOUND, "no BMC is stored");
+        return 1;
+    }
     if (h->bmc == BMC_DEAD) {
         s->counts->bmc_failures++;
         err_set(&r->err, ERR_TIMEOUT, "the device does not respond");

@@ -109,9 +109,10 @@ static void fenced_host_stays_off(struct sim *s)
     expect(s, s->ha->hosts[last_host(s)].off, "a host that no VM needs stays off");
 }
 
-static void fenced_host_is_needed(struct sim *s)
+/* The host's first VM has the host's index. */
+static void leave_one_vm_unprotected(struct sim *s, int host)
 {
-    int host = last_host(s), unprotected = host;
+    int unprotected = host;
     s->ha->is_disabled = true;
     s->ha->vms[unprotected].autostart = true;
     for (int vm = 0; vm < s->n_vms; vm++)
@@ -119,12 +120,47 @@ static void fenced_host_is_needed(struct sim *s)
     people_command(s, json_pack("{s:s, s:b, s:[s]}", "type", "ha-enable", "until_revoked", true,
                                 "tags", "tier=gold"));
     sim_wait(s, 2 * MINUTE); /* a VM stays protected while its tags may still arrive */
+}
+
+static void fenced_host_is_needed(struct sim *s)
+{
+    int host = last_host(s), unprotected = host;
+    leave_one_vm_unprotected(s, host);
     ha_isolate(s, host, sim_between(s, 140000, 4 * MINUTE));
     sim_wait(s, 8 * MINUTE);
     expect(s, s->ha->hosts[host].fenced, "a long outage ends with a power-off");
     expect(s, !s->ha->hosts[host].off, "the host is powered on for its unprotected VM");
     expect(s, ha_running_on(s, unprotected) == host, "that VM runs again");
     expect_untouched(s, host);
+}
+
+static void fencer_restarts_before_power_on(struct sim *s)
+{
+    int host = last_host(s);
+    leave_one_vm_unprotected(s, host);
+    ha_isolate(s, host, 3 * MINUTE);
+    for (msec end = s->now + 3 * MINUTE; !s->ha->hosts[host].off && s->now < end;)
+        sim_wait(s, 100);
+    expect(s, s->ha->hosts[host].fenced, "a long outage ends with a power-off");
+    sim_wait(s, sim_between(s, 0, 2000)); /* the fence agent has not returned yet */
+    for (int i = 0; i < host; i++)
+        agent_crash(s, &s->hosts[i], 5000);
+    sim_wait(s, 8 * MINUTE);
+    expect(s, !s->ha->hosts[host].off, "the restarted fencer powers the host on");
+    expect(s, ha_running_on(s, host) == host, "its unprotected VM runs again");
+}
+
+static void confirmation_while_on(struct sim *s)
+{
+    int host = last_host(s);
+    ha_isolate(s, host, 80000);
+    sim_wait(s, 20000);
+    const Skein__HostRecord *h = ha_host(state_ha(s->witness), s->hosts[host].name);
+    expect(s, ha_is_lost(h), "the host is lost");
+    people_command(s, json_pack("{s:s, s:s, s:I}", "type", "ha-confirm", "host", h->host, "loss",
+                                (json_int_t)h->loss));
+    sim_wait(s, 3 * MINUTE);
+    expect_untouched(s, -1);
 }
 
 static void isolated_rack(struct sim *s)
@@ -596,6 +632,8 @@ static const struct ha_scenario scenarios[] = {
     {"power-fails-during-timeout", 3, .play = power_fails_during_timeout},
     {"fenced-host-stays-off", 3, .play = fenced_host_stays_off},
     {"fenced-host-is-needed", 3, .play = fenced_host_is_needed},
+    {"fencer-restarts-before-power-on", 3, .play = fencer_restarts_before_power_on},
+    {"confirmation-while-on", 3, .play = confirmation_while_on},
     {"crash-loop", 3, .play = crash_loop},
     {"host-does-not-wake", 5, .play = host_does_not_wake, .voters = 3, .standby = true},
     {"maintenance-ends-wake", 5, .play = scenario_maintenance_ends_wake, .voters = 3,

@@ -397,13 +397,22 @@ void people_command(struct sim *s, json_t *command)
                  &(struct signing){.person = admin(), .lifetime = 1000 * (msec)ORDER_S});
 }
 
+char *people_force(const struct sim *s, const char *route, json_t *command)
+{
+    if (state_cluster_version(s->witness) < CLUSTER_VERSION_0_8)
+        return xasprintf("%s?force=1", route);
+    json_object_set_new(command, "force", json_true());
+    return xstrdup(route);
+}
+
 void people_force_maintenance(struct sim *s, int host)
 {
     json_t *command =
         json_pack("{s:s, s:[s]}", "type", "maintenance", "hosts", s->hosts[host].name);
+    _cleanup_(freep) char *path = people_force(s, "/v1/maintenance", command);
     _cleanup_(freep) char *text = envelope(
         s, &(struct signing){.person = admin(), .lifetime = 1000 * (msec)ORDER_S}, command);
-    call(s, "/v1/maintenance?force=1", text);
+    call(s, path, text);
 }
 
 void people_command_as(struct sim *s, const char *user, msec lifetime, json_t *command)

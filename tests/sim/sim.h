@@ -521,6 +521,8 @@ void people_agent_died(struct sim *s, const struct sim_host *h);
 void people_answered(struct sim *s, struct sim_host *h, const struct effect *e);
 /* The admin signs the command, which is taken, and sends it to some agent. */
 void people_command(struct sim *s, json_t *command);
+/* Marks a command as forced, and returns the path for it. The caller frees the path. */
+char *people_force(const struct sim *s, const char *route, json_t *command);
 void people_force_maintenance(struct sim *s, int host);
 void people_command_as(struct sim *s, const char *user, msec lifetime, json_t *command);
 /* As people_command(), with a signature that is valid from margin before now until margin after

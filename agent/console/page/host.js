@@ -38,7 +38,7 @@ function commands(host, view) {
   const power = (label, type) => orderButton(view, label, '/v1/power', { type, host: name })
   if (state === 'standby') return [power('Wake host', 'wake')]
   if (state === 'draining' || state === 'maintenance') return [pageButton('Show the drain, or restore the host', 'drain', name)]
-  if (isDown(host)) return [orderButton(view, 'The host is off on purpose: begin maintenance', '/v1/maintenance?force=1', { type: 'maintenance', hosts: [name] })]
+  if (isDown(host)) return [orderButton(view, 'The host is off on purpose: begin maintenance', '/v1/maintenance', { type: 'maintenance', hosts: [name], force: true })]
   const standby = host.power?.can_wake ? power('Put into standby', 'standby') : orderButton(view, 'Test standby and wake', '/v1/drills', { type: 'drill', host: name })
   return [pageButton('Drain host …', 'drain', name), state === 'cordoned' ? button('Uncordon', 'uncordon') : button('Cordon', 'cordon'), host.vms === 0 && standby]
 }

@@ -28,7 +28,7 @@ struct api_context {
     const struct exec *exec;
     const struct reserve *reserve;
     const struct reporter *reporter; /* may be NULL */
-    const struct fence *fence;       /* NULL in tests */
+    struct fence *fence;             /* NULL in tests */
     const char *leader;              /* "" when nobody is known to plan */
     uint64_t term;
     msec leader_changed_mono;            /* 0: never */

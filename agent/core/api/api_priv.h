@@ -50,8 +50,10 @@ struct call {
     bool merges_status;         /* RELAYED: the answer completes this agent's own status */
     bool to_host;               /* RELAYED: to a host that the caller named, not to the leader */
     json_t *answer;             /* PROPOSED: when applied; owned. NULL: what became of the plan */
-    bool is_forced;             /* in admission: see host_order_check.h ... */
-    bool awaits_hosts;          /* ... which needs answers that may yet come */
+    bool is_check;              /* in admission: nothing is proposed, and no BMC is asked */
+    bool has_force_query;       /* in admission: the request has ?force=1 */
+    bool is_forced;             /* in admission: the leader skips its safety checks ... */
+    bool must_wait;             /* ... which need answers that may yet come */
     bool is_backup;             /* PROPOSED: the response is a backup, which a task writes */
     bool is_reservation;        /* PROPOSED: the entry changes reservations, and is not signed */
     enum gate_verb verb;        /* PROPOSED, PLANNING ... */

@@ -145,6 +145,21 @@ static json_t *receipt(const struct trust_command *t, const char *key, const cha
     return o;
 }
 
+/* Sets call->is_forced. Voters of 0.7.0 refuse the signed member, so a query replaces it until the
+ * upgrade is complete. */
+static int read_force(const struct api_context *c, const struct trust_command *t, struct call *call,
+                      struct err *err)
+{
+    if (json_at(t->command, "force") == NULL) {
+        call->is_forced =
+            call->has_force_query && state_cluster_version(c->state) < CLUSTER_VERSION_0_8;
+        return 0;
+    }
+    call->is_forced = json_path_is_true(t->command, "force");
+    return state_require_cluster_version(c->state, CLUSTER_VERSION_0_8, "the member \"force\"",
+                                         err);
+}
+
 /* Admits a user's vote on a plan. The response is built later, from the plan's new state. */
 static int admit_vote(const struct api_context *c, const struct trust_command *t, struct call *call,
                       struct err *err)
@@ -185,15 +200,18 @@ static int admit_admin(const struct api_context *c, const struct trust_command *
         json_object_set_new(call->answer, "until", json_string(TIME_TEXT(order->until)));
     if (!api_leads(c))
         return 0;
-    if (check_order(c, order, err) < 0)
+    if (check_order(c, order, err) < 0 || read_force(c, t, call, err) < 0)
         return -(int)err->code;
     if (order->verb == ADMIN_FREEZE && !order->keeps_ha)
         name_woken_voter(c, call->answer);
     if (call->is_forced)
         return 0;
     int rc = api_check_host_order(c, order, call->caller.arrived, err);
-    call->awaits_hosts = rc == -ERR_STALE;
-    return rc;
+    if (rc != -ERR_STALE)
+        return rc;
+    call->must_wait = c->step->now.mono - call->caller.arrived < PROBE_TIMEOUT_MS;
+    err->code = ERR_CONFLICT; /* unless the hosts answer in time */
+    return -ERR_CONFLICT;
 }
 
 static int admit_policy(const struct api_context *c _unused_, const struct trust_command *t,
@@ -248,7 +266,15 @@ static int admit_ha(const struct api_context *c, const struct trust_command *t, 
     if (ha_command_read(t, &ha, err) < 0)
         return -(int)err->code;
     call->answer = receipt(t, NULL, NULL);
-    return api_leads(c) ? api_check_ha(c, &ha, err) : 0;
+    if (!api_leads(c))
+        return 0;
+    if (api_check_ha(c, &ha, err) < 0 || read_force(c, t, call, err) < 0)
+        return -(int)err->code;
+    if (ha.verb != HA_CONFIRM || call->is_forced || call->is_check)
+        return 0;
+    int rc = api_check_host_is_not_on(c, ha.host, call->caller.arrived, err);
+    call->must_wait = rc == -ERR_STALE;
+    return rc;
 }
 
 static int admit_cluster(const struct api_context *c, const struct trust_command *t,
@@ -294,7 +320,7 @@ static admit_function *const admit_functions[] = {COMMAND_FAMILIES(ADMIT)};
 int api_admit_without_proposal(const struct api_context *c, const struct trust_command *t,
                                enum command_family family, struct err *err)
 {
-    struct call call = {0};
+    struct call call = {.is_check = true};
     int rc = admit_functions[family](c, t, &call, err);
     json_decref(call.answer);
     return rc;
@@ -363,14 +389,12 @@ void api_command(struct api *api, struct api_context *c, const struct caller *ca
     struct call call = {.stage = CALL_PROPOSED, .caller = *caller};
     struct err err = {0};
     _cleanup_(freep) char *force = api_query_text(r->query, "force");
-    call.is_forced = text_is(force, "1") || text_is(force, "true");
+    call.has_force_query = text_is(force, "1") || text_is(force, "true");
     int rc = admit(c, r, route, &command, &call, &err);
-    if (call.awaits_hosts && c->step->now.mono - caller->arrived < PROBE_TIMEOUT_MS) {
+    if (call.must_wait) {
         if (api_repeat_soon(api, c, caller, r, &err) < 0)
             api_answer_err(c, caller, &err);
     } else if (rc < 0) {
-        if (call.awaits_hosts) /* they have not answered */
-            err.code = ERR_CONFLICT;
         audit_refusal(c, caller, r, command.person, &err);
         api_answer_status(
             c, caller, r->body_len > GATE_ENVELOPE_MAX ? 413 : api_status_of_command(&err), &err);

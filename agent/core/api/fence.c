@@ -3,6 +3,10 @@
 
 #include "agent/core/api/ha.h"
 #include "agent/core/fence/fence.h"
+#include "proto/base/shell.h"
+
+/* A BMC without power never answers, and a confirmation exists for that case. */
+#define BMC_ANSWER_MS (API_TIMEOUT_MS / 2)
 
 static struct fence_context fence_context_of(const struct api_context *c)
 {
@@ -36,6 +40,23 @@ json_t *api_fencing_json(const struct api_context *c, const char *only)
                                               fence_show_fencers(c->fence, &context, h->name)));
     }
     return list;
+}
+
+int api_check_host_is_not_on(const struct api_context *c, const char *host, msec since,
+                             struct err *err)
+{
+    if (c->fence == NULL)
+        return 0;
+    enum fence_reading reading = fence_read_power(c->fence, c->step, host, since);
+    if (reading == FENCE_READS_PENDING && c->step->now.mono - since < BMC_ANSWER_MS)
+        return err_set(err, ERR_STALE, "the BMC of %s has not answered yet", host);
+    if (reading != FENCE_READS_ON)
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "the BMC of %s reports that the power is on, so its VMs may still be running; "
+                   "switch the host off and confirm again, or, if the BMC is wrong or the host "
+                   "cannot reach its storage any more, run: %s",
+                   host, SHELL("skein ha confirm --force %s", host));
 }
 
 void api_check_fencing(const struct api_context *c, json_t *health)

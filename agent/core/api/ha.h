@@ -33,6 +33,10 @@ void api_write_ha_risk_metrics(const struct api_context *c, struct buf *b);
 void api_put_ha(const struct api_context *c, json_t *status, json_t *health);
 void api_ha_metrics(const struct api_context *c, struct buf *b);
 
+/* Refuses if the host's BMC reports "on". `since` is the request's arrival on the monotonic clock.
+ * Fails with ERR_STALE for as long as the request should wait for the BMC. */
+int api_check_host_is_not_on(const struct api_context *c, const char *host, msec since,
+                             struct err *err);
 /* [{"host", "fencers"}]: the fencers that can fence each host now. only: one host, or NULL. */
 json_t *api_fencing_json(const struct api_context *c, const char *only);
 

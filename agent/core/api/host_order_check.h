@@ -1,7 +1,6 @@
 /* host_order_check.h - refuses an order about hosts that would endanger the quorum or a VM. Pure.
  *
- * The checks rest on what the leader sees now, so the voters do not repeat them, and forcing an
- * order is a parameter of the request instead of a member of the signed command. */
+ * The checks rest on what the leader sees now, so the voters do not repeat them. */
 #ifndef SKEIN_AGENT_CORE_API_HOST_ORDER_CHECK_H
 #define SKEIN_AGENT_CORE_API_HOST_ORDER_CHECK_H
 

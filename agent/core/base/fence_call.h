@@ -12,6 +12,8 @@
 #define FENCE_ADDRESSES_MAX 2 /* mesh and migration */
 #define FENCE_GUESTS_MAX 8
 #define FENCE_LEASE_SIZE 256
+/* Instead of an ID in FENCE_OP_STATUS: the host's BMC, even if it may not fence. */
+#define FENCE_DEVICE_BMC "bmc"
 
 enum fence_op {
     FENCE_OP_LIST,   /* read the configured devices -> devices */

@@ -25,6 +25,7 @@ void fence_free(struct fence *f)
     fence_dispatch_clear(&f->dispatch);
     skein__fence_report__free_unpacked(f->checks.report, NULL);
     free(f->voter.watches);
+    free(f->queries);
     free(f);
 }
 
@@ -254,6 +255,7 @@ void fence_hv(struct fence *f, struct fence_context context, const struct hv_res
 {
     const struct fence_context *c = &context;
     fence_checks_hv(&f->checks, c, result);
+    fence_power_query_hv(f, result);
     for (size_t i = 0; i < f->n_losses; i++)
         fence_loss_hv(f->losses[i], c, &f->checks, result);
     if (f->drill != NULL)

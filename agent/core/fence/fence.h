@@ -46,6 +46,16 @@ bool fence_waits(const struct fence *f); /* it needs a tick every 100 ms */
 json_t *fence_show(const struct fence *f, const struct fence_context *c);
 /* The other reachable fencers that have a verified, working device of the host. A new reference. */
 json_t *fence_show_fencers(const struct fence *f, const struct fence_context *c, const char *host);
+
+enum fence_reading {
+    FENCE_READS_PENDING, /* call again soon */
+    FENCE_READS_ON,
+    FENCE_READS_NOT_ON, /* the host is off, has no stored BMC, or the query has failed */
+};
+
+/* Returns what the host's BMC has answered to a query that began at `since` (mono) or later. */
+enum fence_reading fence_read_power(struct fence *f, struct step *s, const char *host, msec since);
+
 /* Appends findings to the array health. */
 void fence_health(const struct fence *f, const struct fence_context *c, json_t *health);
 

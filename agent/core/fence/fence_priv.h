@@ -166,6 +166,10 @@ void fence_drill_pong(struct fence_drill *d, const char *from, const Skein__Fenc
 bool fence_drill_step(struct fence_drill *d, const struct fence_context *c,
                       const struct fence_checks *k);
 
+/* ---- power_query.c ---- */
+
+void fence_power_query_hv(struct fence *f, const struct hv_result *result);
+
 /* ---- dispatch.c ---- */
 
 struct fence_dispatch {
@@ -221,7 +225,9 @@ struct fence {
     struct fence_dispatch dispatch;
     struct fence_loss **losses;
     size_t n_losses, cap_losses;
-    struct fence_drill *drill; /* NULL: none */
+    struct fence_drill *drill;   /* NULL: none */
+    struct power_query *queries; /* owned; the last one for each host */
+    size_t n_queries, cap_queries;
 };
 
 #endif

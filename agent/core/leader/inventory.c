@@ -191,8 +191,9 @@ void leader_inventory_audit(struct step *s, const struct state *state,
     };
 
     if (change->kind == STATE_HA)
-        effect_audit(s, events[change->ha], "{s:s, s:s, s:s}", "who", change->who, "about",
-                     change->about, "reason", change->reason);
+        effect_audit(s, events[change->ha], "{s:s, s:s, s:s, s:o*}", "who", change->who, "about",
+                     change->about, "reason", change->reason, "forced",
+                     change->is_forced ? json_true() : NULL);
     else if (change->kind == STATE_LOST)
         effect_audit(s, "ha.host_lost", "{s:s, s:I}", "about", change->about, "loss",
                      (json_int_t)newest_loss(state));

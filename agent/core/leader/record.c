@@ -91,8 +91,8 @@ static void audit_admin(struct step *s, const struct state_change *c)
              : whole ? "cluster"
                      : "host",
              admin_verb_name(c->admin));
-    effect_audit(s, event, "{s:s, s:s, s:s}", "who", c->who, "about", c->about, "reason",
-                 c->reason);
+    effect_audit(s, event, "{s:s, s:s, s:s, s:o*}", "who", c->who, "about", c->about, "reason",
+                 c->reason, "forced", c->is_forced ? json_true() : NULL);
 }
 
 static void audit_policy(struct step *s, const struct state *state, const struct state_change *c)

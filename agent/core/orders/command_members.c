@@ -216,6 +216,10 @@ MEMBERS(site_drain_members,
 
 MEMBERS(hosts_members, HOSTS(ADMIN_COMMAND_HOSTS));
 
+MEMBERS(maintenance_members,
+    HOSTS(ADMIN_COMMAND_HOSTS),
+    FLAG("force", "Continue even if a host is silent, or the quorum needs it."));
+
 #define DRAIN \
     HOSTS(ADMIN_COMMAND_HOSTS), \
     COUNT("concurrency", 1000, "The maximum number of simultaneous migrations."), \
@@ -233,7 +237,8 @@ MEMBERS(drain_schedule_members,
 
 MEMBERS(restore_members,
     HOSTS(ADMIN_COMMAND_HOSTS),
-    FLAG("no_return", "Leave the drained VMs where they are."));
+    FLAG("no_return", "Leave the drained VMs where they are."),
+    FLAG("force", "Continue even if the script of a rolling update may be running."));
 
 MEMBERS(freeze_members,
     DURATION(ADMIN_FREEZE_MAX_S),
@@ -365,7 +370,8 @@ MEMBERS(ha_enable_members,
 
 MEMBERS(ha_confirm_members,
     HOST,
-    COUNT("loss", CANON_NUMBER_MAX, "The number of the loss, from GET /v1/ha.", REQUIRED, .min = 1));
+    COUNT("loss", CANON_NUMBER_MAX, "The number of the loss, from GET /v1/ha.", REQUIRED, .min = 1),
+    FLAG("force", "Continue even if the host's BMC reports that the power is on."));
 
 #define HA_VMS .max = 200, .item_max = UUID_SIZE - 1
 

@@ -49,7 +49,7 @@
     X(ADMIN_CORDON, "cordon", "/v1/maintenance", BY_OPERATOR, hosts_members) \
     X(ADMIN_UNCORDON, "uncordon", "/v1/maintenance", BY_OPERATOR, hosts_members) \
     X(ADMIN_DRAIN, "drain", "/v1/maintenance", BY_OPERATOR, drain_members) \
-    X(ADMIN_MAINTENANCE, "maintenance", "/v1/maintenance", BY_OPERATOR, hosts_members) \
+    X(ADMIN_MAINTENANCE, "maintenance", "/v1/maintenance", BY_OPERATOR, maintenance_members) \
     X(ADMIN_RESTORE, "restore", "/v1/maintenance", BY_OPERATOR, restore_members) \
     X(ADMIN_FREEZE, "freeze", "/v1/freezes", BY_ANY_SIGNER, freeze_members) \
     X(ADMIN_UNFREEZE, "unfreeze", "/v1/freezes", BY_ANY_SIGNER, unfreeze_members) \

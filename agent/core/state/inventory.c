@@ -143,6 +143,7 @@ int state_apply_ha(struct state *st, const struct trust_command *t, const Skein_
         return -(int)err->code;
     note_applied(st, STATE_HA, c.host, c.reason);
     st->last.ha = c.verb;
+    st->last.is_forced = json_is_true(json_object_get(t->command, "force"));
     for (size_t i = 0; i < c.n_uuids; i++)
         add_about(st, c.uuids[i]);
     for (size_t i = 0; i < c.consent.n_tags; i++)

@@ -90,6 +90,7 @@ struct state_change {
     bool command;                    /* a person's: APPROVAL, COMMAND, ADMIN, REFUSED */
     enum gate_verb verb;             /* APPROVAL */
     bool one_person;                 /* APPROVAL: by who asked for the plan, as the roster allows */
+    bool is_forced;                  /* ADMIN, HA: the user has overridden the leader's checks */
     enum admin_verb admin;           /* ADMIN */
     enum library_verb policy;        /* POLICY with command */
     enum rulebook_verb rule;         /* RULE */

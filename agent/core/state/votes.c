@@ -548,6 +548,7 @@ static int apply_admin(struct state *st, const struct trust_command *t,
     timeline_note_command(st->timeline, c, st->last.at);
     st->last.kind = STATE_ADMIN;
     st->last.admin = c->verb;
+    st->last.is_forced = json_is_true(json_object_get(t->command, "force"));
     describe(c, st->last.about, sizeof st->last.about);
     set_text(st->last.reason, sizeof st->last.reason, c->reason);
     return 0;

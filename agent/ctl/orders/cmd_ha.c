@@ -6,6 +6,7 @@
 #include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/cmd_cluster.h"
+#include "agent/ctl/orders/force.h"
 #include "agent/ctl/orders/ha.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/ha_options.h"
@@ -299,15 +300,23 @@ static int check_confirmable(const json_t *ha, const json_t *h, struct err *err)
     return 0;
 }
 
+struct confirm_args {
+    struct sign_args sign;
+    bool force;
+};
+
 static CLI_COMMAND(
-    cmd_confirm, struct sign_args, sign,
+    cmd_confirm, struct confirm_args, a,
     (.name = "ha confirm", .formats = CLI_JSON, .min = 1, .max = 1),
-    "usage: skein ha confirm HOST\n\n"
+    "usage: skein ha confirm [--force] HOST\n\n"
     "Confirm that a lost host is powered off, so that Skein restarts its protected VMs on other\n"
     "hosts. Check the host's power first. If the host is still running, its VMs then run twice\n"
     "and can corrupt their disks. The signature names this one loss, and is valid for 25 hours\n"
-    "before and after now, in case clocks are wrong. Requires the operator or admin role.\n\n",
-    SIGNED_BY(sign), EXAMPLES("  skein ha confirm --reason \"power supply failed\" hv2\n"))
+    "before and after now, in case clocks are wrong. Requires the operator or admin role.\n\n"
+    "If the host's BMC is stored and reports that the power is on, the command fails.\n\n",
+    SIGNED_BY(a.sign),
+    OPTION("--force", a.force, "confirm even if the BMC reports that the power is on"),
+    EXAMPLES("  skein ha confirm --reason \"power supply failed\" hv2\n"))
 {
     _cleanup_json_ json_t *ha = NULL;
     int rc;
@@ -330,16 +339,19 @@ static CLI_COMMAND(
                       ? ", when its agent was stopped. The host itself may still be running"
                       : "",
                   restarted, left, host, host);
-    if ((rc = sign_prompt_for_confirmation(cli, &sign, question)) != 0)
+    if ((rc = sign_prompt_for_confirmation(cli, &a.sign, question)) != 0)
         return rc;
     _cleanup_(freep) char *done = xasprintf("Host %s is confirmed to be off. VMs to restart: %s\n"
                                             "To follow the restarts, run: skein ha status",
                                             host, restarted);
-    sign.backdate = sign.lifetime_default = CONFIRM_MARGIN_S;
-    return submit(cli, &sign,
-                  json_pack("{s:s, s:s, s:O}", "type", "ha-confirm", "host", host, "loss",
-                            json_object_get(h, "loss")),
-                  done);
+    a.sign.backdate = a.sign.lifetime_default = CONFIRM_MARGIN_S;
+    json_t *command = json_pack("{s:s, s:s, s:O}", "type", "ha-confirm", "host", host, "loss",
+                                json_object_get(h, "loss"));
+    _cleanup_(freep) char *path = force_prepare(cli, "/v1/ha", command, a.force);
+    _cleanup_json_ json_t *answer = NULL;
+    if (sign_command(cli, &a.sign, command, path, &answer, err) < 0)
+        return cli_failed(err);
+    return report(cli, answer, done);
 }
 
 static CLI_COMMAND(

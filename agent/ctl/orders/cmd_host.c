@@ -6,6 +6,7 @@
 #include "agent/ctl/common/progress_watch.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/orders/drain_shut_off.h"
+#include "agent/ctl/orders/force.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/orders/restore_follow.h"
 #include "agent/ctl/show/text.h"
@@ -32,17 +33,13 @@ json_t *host_order(const char *type, char *const *hosts, size_t n)
     return json_pack("{s:s, s:o}", "type", type, "hosts", list);
 }
 
-static const char *get_path(bool force)
-{
-    return force ? "/v1/maintenance?force=1" : "/v1/maintenance";
-}
-
 int host_order_sign(const struct cli *cli, const struct sign_args *sign, json_t *command,
                     bool force, json_t **ret, struct err *err)
 {
     if (command == NULL)
         return err_set(err, ERR_INVALID, "a host name is not valid UTF-8 text");
-    return sign_command(cli, sign, command, get_path(force), ret, err);
+    _cleanup_(freep) char *path = force_prepare(cli, "/v1/maintenance", command, force);
+    return sign_command(cli, sign, command, path, ret, err);
 }
 
 void host_order_dry_run(const json_t *command)
@@ -144,7 +141,8 @@ static int restore_and_return(const struct cli *cli, const struct sign_args *sig
     bool was_drained = returns && !are_only_cordoned(cli, &hosts);
     if (returns && restore_confirm(&approval, &hosts, err) < 0)
         return -(int)err->code;
-    if (sign_post(cli, signer, json_incref(command), get_path(force), &answer, err) < 0) {
+    _cleanup_(freep) char *path = force_prepare(cli, "/v1/maintenance", command, force);
+    if (sign_post(cli, signer, json_incref(command), path, &answer, err) < 0) {
         /* A script repeats the command after a timeout, and needs the result of the first one. */
         if (!wait->given || !are_restored(cli, &hosts, returns, err))
             return -(int)err->code;

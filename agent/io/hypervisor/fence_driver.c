@@ -16,7 +16,7 @@
 #define MESSAGE_MAX 400
 #define WAKE_TIMEOUT_MS 170000 /* skein-bmc ends itself earlier */
 
-/* Loads the devices that may fence the host. No fencing job can reach any other device. */
+/* Loads the devices that may fence the host. No job can switch any other device off. */
 static int load(const char *directory, const char *host, struct fence_devices *ret,
                 uint64_t *ret_version, struct err *err)
 {
@@ -174,6 +174,18 @@ int fence_driver_wake(const char *directory, const char *host, struct err *err)
     return -(int)err->code;
 }
 
+static int query_bmc(const char *directory, const char *host, bool *ret_on, struct err *err)
+{
+    _cleanup_(fence_devices_done) struct fence_devices devices = {0};
+    uint64_t version;
+    if (device_files_load(directory, host, &devices, &version, err) < 0)
+        return -(int)err->code;
+    const struct fence_device *bmc = bmc_find_device(&devices);
+    if (bmc == NULL)
+        return err_set(err, ERR_NOT_FOUND, "no BMC of %s is stored", host);
+    return run_agent(bmc, FENCE_OP_STATUS, ret_on, err);
+}
+
 int fence_driver_call(const char *directory, const char *host, const struct fence_call *call,
                       struct fence_result *ret, struct err *err)
 {
@@ -184,6 +196,8 @@ int fence_driver_call(const char *directory, const char *host, const struct fenc
         ret->devices = list(directory);
         return 0;
     }
+    if (call->op == FENCE_OP_STATUS && strcmp(call->device, FENCE_DEVICE_BMC) == 0)
+        return query_bmc(directory, host, &ret->on, err);
     if (load(directory, host, &devices, &version, err) < 0)
         return -(int)err->code;
     struct fence_group groups[FENCE_DEVICES_MAX];

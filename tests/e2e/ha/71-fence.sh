@@ -66,8 +66,9 @@ check "a host with a running VM is not drilled" eval 'fails admin_on hv3 fence d
 
 lab kill hv2 agent
 check "a host is not fenced while its libvirt responds" wait_until 10 finding hv3 FENCE_BLOCKED "its libvirt responds"
+check "a confirmation is refused while its BMC says on" prints "reports that the power is on" fails admin_on hv3 ha confirm hv2
 sleep 7
-check "even after the timeout" eval 'power_offs_are hv2 1 && booted 1 db && is_writing db'
+check "it is not fenced after the timeout either" eval 'power_offs_are hv2 1 && booted 1 db && is_writing db'
 lab start hv2 agent
 wait_until 10 settled hv3
 

@@ -141,6 +141,19 @@ static void test_config_dry_run(void **unused _unused_)
     expect_error("config set limits.total 10", 2, "--key (or SKEIN_KEY) is missing");
 }
 
+static void expect_force(const char *cluster_version, const char *path, bool is_signed)
+{
+    _cleanup_(freep) char *status = xasprintf(
+        "{\"cluster\":\"%s\",\"cluster_uuid\":\"%s\",\"cluster_version\":{\"version\":\"%s\"}}",
+        world.cluster.name, world.cluster.uuid, cluster_version);
+    answer_with("GET", "/v1/status", 200, status);
+    answer_with("POST", path, 200, is_signed ? "{\"person\":\"new\"}" : "{\"person\":\"old\"}");
+    expect("host maintenance --key @olga.key --force hv1", 0,
+           is_signed ? "hv1 is in maintenance, by new\n" : "hv1 is in maintenance, by old\n", "");
+    _cleanup_json_ json_t *command = posted_command("olga");
+    assert_int_equal(json_path_is_true(command, "force"), is_signed);
+}
+
 static void test_maintenance_wants_an_empty_host(void **unused _unused_)
 {
     can_status();
@@ -160,9 +173,8 @@ static void test_maintenance_wants_an_empty_host(void **unused _unused_)
            "hv2 is in maintenance, by olga\n1 VM is shut off:\n  old stays on hv2\n"
            "Before you retire a host, move its shut-off VMs: skein drain --include-shut-off HOST\n",
            "");
-    answer_with("POST", "/v1/maintenance?force=1", 200, "{\"person\":\"olga\"}");
-    expect("host maintenance --key @olga.key --force hv1", 0, "hv1 is in maintenance, by olga\n",
-           "");
+    expect_force("0.8.0", "/v1/maintenance", true);
+    expect_force("0.7.0", "/v1/maintenance?force=1", false);
 }
 
 static void test_drain_preview_shows_the_settings(void **unused _unused_)
