@@ -70,7 +70,7 @@ check "nor another VM than the plan's" refused "another VM" migrate "$idle" plan
 check "it cannot define a VM" refused "no approved plan" start "$idle" xml="$FILES/planted.xml"
 check "nor under the migration's plan" refused "does not include" start "$prey" xml="$FILES/planted.xml" plan="$FILES/approved"
 check "it cannot start a VM" refused "nor a signed command" start "$idle"
-check "it cannot shut a VM down" refused "nor a signed command" shutdown "$prey"
+check "it cannot shut a VM down" refused "no approved plan" shutdown "$prey"
 check "nor under the migration's plan" refused "does not include" shutdown "$prey" plan="$FILES/approved"
 check "it cannot suspend a VM" refused "no approved plan" suspend "$prey"
 check "it cannot destroy a VM" refused "high availability is disabled" forget "$prey" forget=copy to=hv2
