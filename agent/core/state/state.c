@@ -236,7 +236,7 @@ static int apply_policy_hooks(struct state *st, const Skein__PolicyHooks *record
 {
     if (state_require_cluster_version(st, CLUSTER_VERSION_0_8, "a record of hooks", err) < 0)
         return -(int)err->code;
-    st->last.kind = STATE_HOSTS; /* neither is audited */
+    st->last.kind = STATE_POLICY_HOOKS;
     return library_record_hooks(st->library, record, err);
 }
 
