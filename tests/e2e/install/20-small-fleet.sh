@@ -61,14 +61,16 @@ keys_are_private() { # MACHINE
     on "$1" sh -c '! find /etc/pki /etc/skein /var/lib/skein* /home/ops /tmp -type f -perm /004 -exec grep -lsa "PRIVATE KEY-----" {} + | grep .'
 }
 check "other users can read no private key" together "desk $HOSTS" keys_are_private
-check "a host with a running VM cannot suspend" fails on hv2 systemctl start sleep.target
+# The unit depends on the target as systemd-suspend.service does, but suspends nothing.
+reaches_sleep() { on "$1" systemd-run --quiet --wait -p Requires=sleep.target -p After=sleep.target true; }
+check "a host with a running VM cannot suspend" wait_until 20 fails reaches_sleep hv2
 
 check "web migrates with its local disk" skein migrate --yes --wait --copy-storage web hv2
 check "it runs on hv2, with autostart" eval 'beats hv2 web && on hv2 virsh dominfo web | has "Autostart: *enable"'
 check "its old disk is gone" wait_until 10 on hv1 test ! -e $IMAGES/web.qcow2
 
 check "hv2 is drained" skein drain --yes --wait hv2
-check "and may suspend now" on hv2 systemctl start sleep.target
+check "and may suspend now" reaches_sleep hv2
 check "and enters maintenance" skein host maintenance hv2
 machines power hv2 off
 check "the status says that no further host may fail" wait_until 30 prints "no further" skein status

@@ -74,8 +74,8 @@ check "an operator can declare it permanent" is_free hv1 hv2
 commit hv1
 overlay hv1 local --no-metadata --diskspec vda,file=/var/lib/libvirt/images/shop.overlay
 check "a later overlay counts again, and no advice concerns its local file" waits hv1 hv2
-is_recorded() { virsh_on hv1 dumpxml --inactive shop | has 'overlay source='; }
-check "the definition records the overlay" wait_until 10 is_recorded
+is_recorded() { virsh_on "$1" dumpxml --inactive shop | has 'overlay source='; }
+check "the definition records the overlay" wait_until 10 is_recorded hv1
 virsh_on hv1 destroy shop >/dev/null
 check "it counts while the VM is shut off" waits hv1 hv2
 virsh_on hv1 start shop >/dev/null
@@ -92,7 +92,7 @@ check "the restarted agent keeps the VM with the overlay" runs_on hv1 shop
 check "the overdue drain names the backup" wait_until 10 status_has 'DRAIN_OVERDUE .*backup of VM shop'
 commit hv1
 check "the VM follows after the commit" wait_until 30 drained shop
-check "and has no record any more" eval '! virsh_on hv2 dumpxml --inactive shop | has "overlay source="'
+check "and has no record any more" wait_until 10 fails is_recorded hv2
 wait_until 10 skein_on hv1 restore --yes $(as operator) --no-return hv1 >/dev/null
 
 # ---- edits during a migration

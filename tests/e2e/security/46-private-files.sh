@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The commands that write files run with the umask 000. No file that other users can read may contain a private key, a join
-# token, a BMC's password, a secret setting or the cluster's state. install/20-small-fleet.sh checks the files of skein setup.
+# token, a secret setting or the cluster's state.
 #
 # needs: simulated openssl fence_ipmilan
 # duration: 30
@@ -65,6 +65,7 @@ check "audit export" run audit export
 check "the agents stop" sim agent stop hv1 hv2 hv3
 check "recover" run recover -c "$CLUSTER/hosts/hv1/agent.conf" --out log.db --yes --reason test
 
+# install/20-small-fleet.sh checks the files of skein setup, which needs whole machines.
 # list_secret_files [TEST OF find]...
 list_secret_files() {
     find "$OUT" "$CLUSTER" -type f "$@" -exec grep -lsaE -e "$SECRET" -e lab-secret -e 'PRIVATE KEY-----' -e '"skein\.backup/' -e 'skein1:[a-z]*:' {} +
