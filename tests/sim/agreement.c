@@ -6,6 +6,7 @@
 #include "tests/sim/sim.h"
 
 #define ELECTION_MS 500
+#define EARLY_LIST_MS 1000 /* a host can send its VMs before the winner learns of the election */
 #define LARGE_IMAGE_BYTES (200u << 10)
 #define LARGE_COMPACT_EVERY 1024
 #define COMPACT_EVERY 16 /* entries between two snapshots of the state */
@@ -48,7 +49,7 @@ static void tell_role(struct sim *s, struct sim_host *h, uint64_t term, int lead
         h->led_until = s->now;
     if (h->told_leader != h->index && leader == h->index &&
         (h->led_until == 0 || s->now - h->led_until > h->conf.stale_after))
-        h->leads_from = s->now;
+        h->leads_from = s->now - EARLY_LIST_MS;
     h->told_term = term;
     h->told_leader = leader;
     struct event event = {
