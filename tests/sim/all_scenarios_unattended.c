@@ -93,12 +93,10 @@ static void start_outlasts_its_stage(struct sim *s)
 {
     shut_cluster_down(s);
     EXPECT_WITHIN(s, 2 * MINUTE, has_progress(s, "shutdown of the cluster", "done"));
-    s->faults = true;
-    s->ha->start_failures = 100000;
+    EXPECT(s, all_send(s, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 12 * 60)));
     start_cluster(s);
     EXPECT_WITHIN(s, 11 * MINUTE, state_get_cluster_shutdown_or_start(s->witness) == NULL);
     EXPECT(s, ha_running_on(s, 0) < 0 && start_is_unfinished(s));
-    s->faults = false;
     EXPECT_WITHIN(s, 4 * MINUTE, ha_running_on(s, 0) >= 0 && !start_is_unfinished(s));
 }
 
