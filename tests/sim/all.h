@@ -8,6 +8,7 @@
  *   all_placement.c  searches for migrations of several VMs that the rules allow
  *   all_settings.c   draws and applies cluster settings
  *   all_world.c      rooms, update programs, and what the agents' shells would do
+ *   all_office.c     the policy that stops VMs outside their hours
  *   all_faults.c     the faults, and their end
  *   all_hosts.c      the retirement, removal and return of hosts, and the restart of all agents
  *   all_client.c     requests to the API
@@ -75,6 +76,7 @@
     X(T_FALLBACK, "T15", "a drain stops no VM that could migrate, and none without a fallback") \
     X(T_SUCCESS, "T16", "work whose progress says \"succeeded\" has had its effect") \
     X(T_CAUSE, "T17", "work that waits for a minute names a true cause") \
+    X(T_OFFICE, "T18", "a policy stops no VM within its hours, and none that a user has started") \
     X(R_RESTRICTION, "R1", "the remedy for a user's restriction lifts it") \
     X(R_REST, "R2", "all plans and rolling updates end") \
     X(R_HEALTH, "R3", "the health becomes OK")
@@ -107,7 +109,8 @@
     X(WITH_AGENT_FAULTS, "agent-faults", 50) \
     X(WITH_PARTITIONS, "partitions", 40) \
     X(WITH_JOB_FAULTS, "job-faults", 40) \
-    X(WITH_SLEEPING_VOTER, "sleeping-voter", 20)
+    X(WITH_SLEEPING_VOTER, "sleeping-voter", 20) \
+    X(WITH_OFFICE, "office-hours", 35)
 
 #define ALL_CONSTANT(constant, ...) constant,
 enum all_check { ALL_CHECKS(ALL_CONSTANT) ALL_CHECK_COUNT };
@@ -126,6 +129,7 @@ enum all_feature { ALL_FEATURES(ALL_CONSTANT) ALL_FEATURE_COUNT };
 #define ALL_RULED_VMS 3      /* placement rules name the first VMs, which users never delete */
 #define ALL_SPARE_VOTER 1    /* the voter that is prepared for standby */
 #define ALL_ADMIN "dora"
+#define ALL_OFFICE_POLICY "office_hours"
 #define ALL_TICKET "CHG1"
 #define ALL_VM_TAG "tier" /* see ha_sim_vm.is_gold */
 #define ALL_VM_TAG_VALUE "gold"
@@ -208,13 +212,17 @@ enum all_drain_stop { DRAIN_STOP_NONE, DRAIN_STOP_PERMITTED, DRAIN_STOP_DONE };
 
 struct all_vm {
     enum all_vm_kind kind;
-    bool is_spare;      /* it is shut off from the start */
-    bool is_unborn;     /* a user creates it later */
-    bool is_deleted;    /* or unborn */
-    bool is_given_up;   /* a user has accepted that it is down */
-    bool is_parked;     /* it ran when the cluster was shut down */
-    bool is_left_out;   /* a forced shutdown has ended while its host was away */
-    bool was_protected; /* when it last ran, and high availability has stayed enabled since */
+    bool is_spare;            /* it is shut off from the start */
+    bool is_unborn;           /* a user creates it later */
+    bool is_deleted;          /* or unborn */
+    bool is_given_up;         /* a user has accepted that it is down */
+    bool is_parked;           /* it ran when the cluster was shut down */
+    bool is_left_out;         /* a forced shutdown has ended while its host was away */
+    bool was_protected;       /* when it last ran, and high availability has stayed enabled since */
+    bool is_resting;          /* the policy may have shut it down, and it has not started since */
+    bool works_late;          /* a user has started it after the policy's shutdown */
+    msec closes_at, opens_at; /* wall clock; the policy keeps it off in between. 0: never */
+    msec kept_off_at;         /* wall clock; when a user or an open plan last delayed its start */
     enum all_drain_stop drain_stop;
     int drained_host;    /* the host of that drain */
     int last_host;       /* on which it last ran */
@@ -251,7 +259,8 @@ struct all_sim {
     msec migrations_fail_until;
     int voters_wanted; /* raft.wanted in agent.conf */
     msec policy_delay; /* the longest time to a policy's plan that the settings have allowed */
-    unsigned scripts;  /* a bit for each script of all_bursts.c that runs */
+    unsigned crash_restarts; /* the lowest ha.crash_restarts that has been set */
+    unsigned scripts;        /* a bit for each script of all_bursts.c that runs */
     bool was_full[SHARED_LIMITS];
     int n_burst_commands, n_alerts;
     msec burst_sent_at;
@@ -311,6 +320,10 @@ void all_draw_gates(struct sim *s);
 void all_set_gates(struct sim *s, json_t *rules); /* takes the list; before the agents start */
 /* Returns true if a window, a notice period or a canary may delay the VM in this plan. */
 bool all_gates_delay(const struct sim *s, const struct plan *p, int vm);
+/* Returns true if the work reaches a rule's min_actions only with the VMs that other plans claim.
+ */
+bool all_gates_count_claimed_vms(const struct sim *s, const struct all_work *work, int n_own,
+                                 int n_claimed);
 /* Returns true if a closed window keeps work of this class from moving the VM from or to there. */
 bool all_gates_close_host(const struct sim *s, const char *class, int vm, int host);
 
@@ -358,6 +371,17 @@ void all_note_domain(struct sim *s, int host, int vm, const struct dom *next);
 /* Decides the migration's fate and duration. */
 void all_begin_migration(struct sim *s, struct migration *m);
 void all_run_roll_task(struct sim *s, struct sim_host *h, const struct effect *e);
+
+/* ---- all_office.c ---- */
+
+void all_draw_office_hours(struct sim *s); /* sends a request */
+/* `vms` has one bit for each VM. Their hours end after so many minutes. Sends a request. */
+void all_set_office_hours(struct sim *s, uint64_t vms, int least_minutes, int most_minutes);
+void all_advance_office(struct sim *s);                                 /* by one step */
+void all_note_office_stop(struct sim *s, const struct plan *p, int vm); /* at its permit */
+void all_note_office_start(struct sim *s, int vm, bool by_skein);
+/* Returns true if the policy has shut the VM down, and its start is not overdue. */
+bool all_may_rest(const struct sim *s, int vm);
 
 /* ---- all_quorum.c ---- */
 

@@ -13,6 +13,7 @@
 #define PERCENT_REPEATED 15 /* by an impatient user, or by a second one */
 #define PERCENT_MORE_HOSTS 35
 #define PERCENT_ABANDONED 30
+#define PERCENT_DEFAULT_FENCE_TIMEOUT 40
 #define SAMPLE_NAME "sample"
 
 static const char sample_policy[] = "local P = policy { name = 'sample', api = 1 }\n"
@@ -333,7 +334,9 @@ static bool fill_ha_enable(struct sim *s, json_t *command)
         if (!all_is_spare_voter(s, i))
             json_array_append_new(fencers, json_string(s->hosts[i].name));
     put(command, "fencers", fencers);
-    put(command, "fence_timeout_s", json_integer(7)); /* most faults end before the default */
+    /* Many faults end before the default timeout. */
+    if (s->conf.all_scenario != NULL || !all_percent(s, PERCENT_DEFAULT_FENCE_TIMEOUT))
+        put(command, "fence_timeout_s", json_integer(7));
     return ha_consent(state_ha(s->witness)) == NULL;
 }
 

@@ -155,8 +155,36 @@ static bool is_delayed_in_plan(const struct sim *s, const struct plan *p,
     return false;
 }
 
+static bool has_running_action(const struct sim *s, int vm)
+{
+    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);)
+        if (text_is(at.item->move->uuid, s->uuids[vm]) &&
+            !plan_action_ended(plan_item_state(at.item)))
+            return true;
+    return false;
+}
+
+/* A plan for only the other VMs would be small enough to evade the user's approval rule. */
+static bool would_evade_size_rule(const struct sim *s, const struct all_work *work)
+{
+    int source = ha_running_on(s, work->vm), n_own = 0, n_claimed = 0;
+    if (work->plan != NULL || source < 0 || has_running_action(s, work->vm))
+        return false;
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        if (ha_running_on(s, vm) != source)
+            continue;
+        if (has_running_action(s, vm))
+            n_claimed++;
+        else
+            n_own++;
+    }
+    return all_gates_count_claimed_vms(s, work, n_own, n_claimed);
+}
+
 bool all_is_held_up(const struct sim *s, const struct all_work *work)
 {
+    if (would_evade_size_rule(s, work))
+        return true;
     FOR_EACH_PLAN (p, s->witness) {
         if (!all_plan_is_open(p) || all_get_priority(p->body) < work->priority)
             continue;

@@ -433,13 +433,16 @@ static bool may_site_lack_reserve(const struct sim *s, bool is_remote, int host)
     return !all_keeps_reserve(&p, host, hosts, n_failures);
 }
 
-/* docs/reference/cli.md, "skein roll start": the whole cluster must keep the reserve. */
+/* docs/reference/cli.md, "skein roll start": the whole cluster must keep the reserve, so it binds
+ * every drain while the update has a host out of service. */
 bool all_roll_may_lack_reserve(const struct sim *s, int host)
 {
     const Skein__Roll *roll = state_roll(s->witness);
-    if (roll_is_over(roll) || roll_host(roll, s->hosts[host].name) == NULL)
+    if (roll_is_over(roll) || state_roll_terms(s->witness)->n_plus == 0)
         return false;
-    if (state_roll_terms(s->witness)->n_plus == 0)
+    bool has_host_out =
+        roll_count(roll, ROLL_STAGE(DRAINS)) + roll_count(roll, ROLL_STAGE(WORKS)) > 0;
+    if (!has_host_out && roll_host(roll, s->hosts[host].name) == NULL)
         return false;
     return may_site_lack_reserve(s, false, host) || may_site_lack_reserve(s, true, host);
 }

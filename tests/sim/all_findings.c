@@ -110,7 +110,8 @@ static bool has_word(const char *text, const char *word)
 static bool reports_outage(const struct sim *s, const json_t *finding, int vm)
 {
     static const char codes[] = "SKEIN_VMS_DOWN SKEIN_VMS_PANICKED SKEIN_HOST_LOST "
-                                "SKEIN_HOST_SILENT SKEIN_START_WAITS SKEIN_NEEDS_OPERATOR";
+                                "SKEIN_HOST_SILENT SKEIN_START_WAITS SKEIN_NEEDS_OPERATOR "
+                                "SKEIN_VM_NOT_STARTED";
     const char *code = text_of(finding, "code"), *message = text_of(finding, "message");
     if (json_path_equals(finding, "severity", "info"))
         return false;
@@ -148,7 +149,7 @@ static void check_vm(struct sim *s, int vm, const json_t *health, msec elapsed)
         v->is_given_up = true;
     else if (host >= 0 && is_start_known(s, vm, host))
         v->is_given_up = false;
-    bool is_wanted = !v->is_given_up && !v->is_deleted;
+    bool is_wanted = !v->is_given_up && !v->is_deleted && !all_may_rest(s, vm);
     bool is_hidden = is_wanted && host < 0;
     JSON_EACH (finding, health)
         is_hidden = is_hidden && !reports_outage(s, finding, vm);

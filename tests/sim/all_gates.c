@@ -238,6 +238,17 @@ bool all_gates_delay(const struct sim *s, const struct plan *p, int vm)
     return false;
 }
 
+bool all_gates_count_claimed_vms(const struct sim *s, const struct all_work *work, int n_own,
+                                 int n_claimed)
+{
+    FOR_EACH_GATE_RULE (rule, s) {
+        int least = (int)rule->min_actions;
+        if (selects_class(rule, work->class) && n_own < least && n_own + n_claimed >= least)
+            return true;
+    }
+    return false;
+}
+
 static const struct plan *find_ongoing_plan(const struct sim *s, const char *class, int vm)
 {
     FOR_EACH_PLAN (p, s->witness)

@@ -1,8 +1,9 @@
 /* all_progress.c - invariant P: approved, feasible work starts within a minute, unless a user's
  * restriction or work of at least equal priority holds something that it needs.
  * all_feasible.c decides what is feasible, and all_excuses.c what may delay it. */
-#include "tests/sim/all.h"
+#include "tests/sim/all_placement.h"
 
+#define HOST_FAILURES_MAX 5 /* under one VM within an hour */
 #define DETECTION_MS (2 * ALL_MINUTE_MS)
 #define DEFINITION_MS ALL_MINUTE_MS /* until a host has reported the new path of a disk */
 
@@ -189,15 +190,25 @@ static bool has_unaccounted_host(const struct sim *s)
     return false;
 }
 
-/* Judges by what users, guests and hosts have done, so that a lost record excuses nothing. No limit
- * of restarts applies to the first crash and the first failure of a host. */
+/* docs/concepts/high-availability.md: a VM waits for an operator if it keeps crashing, or if it may
+ * be the cause of its hosts' failures. A power cut of all hosts clears it of that suspicion. */
+static bool may_have_used_up_restarts(const struct sim *s, const struct ha_sim_vm *guest)
+{
+    if (guest->crashes > s->all->crash_restarts + 1)
+        return true;
+    if (s->ha->had_blackout && !guest->lost_host)
+        return false;
+    return all_count_bits(guest->failed_hosts) > 1 || guest->host_failures >= HOST_FAILURES_MAX;
+}
+
+/* Judges by what users, guests and hosts have done, so that a lost record excuses nothing. */
 static bool should_restart(const struct sim *s, int vm)
 {
     const struct all_vm *v = &s->all->vms[vm];
     const struct ha_sim_vm *guest = &s->ha->vms[vm];
     if (!v->was_protected || guest->shut_down || v->is_given_up || v->is_deleted || v->is_parked)
         return false;
-    if (guest->crashes > 1 || guest->host_failures > 1)
+    if (v->is_resting || may_have_used_up_restarts(s, guest))
         return false;
     for (int i = 0; i < s->n_hosts; i++)
         if (s->doms[i][vm].present && s->doms[i][vm].state != SKEIN__VM_STATE__VM_STOPPED)
@@ -212,8 +223,7 @@ bool all_awaits_restart(const struct sim *s, int vm)
     const Skein__VmRecord *record = ha_vm(ha, s->uuids[vm]);
     if (should_restart(s, vm))
         return true;
-    /* After further failures, a restart is also due if the voters allow it. Check T13 judges the
-     * protection, and H9 and H10 judge the limits of restarts. */
+    /* A restart is also due whenever the voters allow it, such as at an operator's request. */
     return record != NULL && ha_check_restart(ha, record, &err) == 0;
 }
 

@@ -90,6 +90,7 @@ static void find_active_vms(const struct sim *s, bool active[ALL_FEATURE_COUNT])
         active[WITH_HOLDS] |=
             admin_hold(state_admin(s->witness), s->uuids[vm], all_wall(s)) != NULL;
         active[WITH_GUESTS] |= was_stopped && ha_running_on(s, vm) < 0;
+        active[WITH_OFFICE] |= s->all->vms[vm].is_resting && ha_running_on(s, vm) < 0;
         active[WITH_VM_KINDS] |= s->all->vms[vm].kind != KIND_SHARED_DISK;
         if (!m->active)
             continue;

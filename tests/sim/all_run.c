@@ -48,6 +48,7 @@ void all_make(struct sim *s)
     for (size_t i = 0; i < ARRAY_SIZE(features); i++)
         SIM_TRACE(s, "feature %s is %s", features[i].name, s->all->has[i] ? "on" : "off");
     s->ha->fences_per_hour = 1; /* the default */
+    s->all->crash_restarts = HA_CRASH_RESTARTS - 1;
 }
 
 void all_free(struct all_sim *all)
@@ -69,6 +70,7 @@ void all_free(struct all_sim *all)
 static void check_step(struct sim *s, struct later *l)
 {
     all_advance_world(s);
+    all_advance_office(s);
     all_copy_rules(s);
     all_spread_revocations(s);
     all_check_progress(s);
@@ -225,6 +227,8 @@ static void set_up(struct sim *s)
     for (size_t i = 0; i < s->days->n_policies; i++)
         if (all_percent(s, 70) || s->conf.all_scenario != NULL)
             all_send(s, all_make_order(s, s->days->names[i]));
+    if (s->all->has[WITH_OFFICE] && s->conf.all_scenario == NULL)
+        all_draw_office_hours(s);
     s->ha->ready = true;
 }
 

@@ -96,6 +96,9 @@ void all_copy_settings(struct sim *s)
     uint64_t version = (uint64_t)settings_changed_at(store);
     if (version != s->all->hosts[0].checks.settings_ms)
         apply(s, settings_values(store));
+    const char *restarts = settings_get(store, "ha.crash_restarts");
+    if (restarts != NULL)
+        s->all->crash_restarts = MIN(s->all->crash_restarts, (unsigned)strtoul(restarts, NULL, 10));
     for (int i = 0; i < s->n_hosts; i++) {
         s->hosts[i].conf.settings = store;
         CODEC_SET(&s->all->hosts[i].checks, settings_ms, version);

@@ -151,6 +151,8 @@ static void note_permit(struct sim *s, const struct plan *p, const struct plan_m
         vm->shut_down = true;
         note_drain_stop(s, m);
     }
+    if (plan_move_stops(m) && text_is(p->body->policy, ALL_OFFICE_POLICY))
+        all_note_office_stop(s, p, sim_vm_index(s, m->uuid));
     /* The class "start" ends the shutdown of the fallback "restart". */
     if (m->type == PLAN_START && list_has_word("user start", ' ', p->body->class))
         vm->start_requested = true;
@@ -225,15 +227,17 @@ static void check_heat(struct sim *s, const struct plan *p, const struct plan_mo
                 (long long)room->celsius / 1000);
 }
 
-/* A forced shutdown ends at its timeout, even if a host has been away for part of that time
- * (docs/how-to/shut-down-cluster.md). Check T16 requires that it is then not reported as a success.
- */
-static bool is_left_out_by_force(const struct sim *s, int host)
+/* A forced shutdown ends at its timeout, even if a host has been away or a guest has ignored the
+ * request for part of that time (docs/how-to/shut-down-cluster.md). Check T16 requires that it is
+ * then not reported as a success. */
+static bool is_left_out_by_force(const struct sim *s, int vm, int host)
 {
     const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(s->witness);
     if (power == NULL || !power->force)
         return false;
     msec age = all_wall(s) - (msec)power->vote->at_ms;
+    if (s->now - s->ha->vms[vm].deaf_until <= age)
+        return true;
     return !all_is_well(s, host) || s->now - s->all->hosts[host].unwell_at <= age;
 }
 
@@ -245,7 +249,7 @@ static void check_cluster_stage(struct sim *s, const char *stage)
         if (text_is(stage, "cluster.shutdown")) {
             v->is_parked |= host >= 0;
         } else if (text_is(stage, "cluster.down")) {
-            all_require(s, T_CLUSTER, host < 0 || is_left_out_by_force(s, host),
+            all_require(s, T_CLUSTER, host < 0 || is_left_out_by_force(s, vm, host),
                         "the cluster is down, but %s runs on hv%d", s->vm_names[vm], host + 1);
             v->is_left_out = host >= 0;
         } else if (text_is(stage, "cluster.started")) {

@@ -35,6 +35,8 @@ static void make_policies(struct sim *s)
         days_add_policy(days, "enforce_rules", NULL, DAYS_MANUAL);
     if (s->all->has[WITH_API_2])
         days_add_policy(days, "home", home_policy, DAYS_MANUAL);
+    if (s->all->has[WITH_OFFICE])
+        days_add_policy(days, ALL_OFFICE_POLICY, NULL, DAYS_MANUAL);
     days_add_policy(days, ADMIN_DRAIN_POLICY, NULL, DAYS_MANUAL);
 }
 

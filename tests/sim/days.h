@@ -16,7 +16,7 @@
 #define DAYS_HOUR_MS ((msec)3600000)
 #define DAYS_CONDITIONS 3 /* a VM is down, overheated or starved */
 #define DAYS_HOST_MILLICORES 8000
-#define DAYS_POLICIES_MAX 5
+#define DAYS_POLICIES_MAX 6
 
 enum days_bmc {
     DAYS_BMC_WORKS,

@@ -64,6 +64,7 @@ struct ha_sim_vm {
     unsigned restarts;        /* by Skein */
     unsigned crashes;         /* of its process, and panics */
     unsigned host_failures;   /* of hosts that had the VM, or may have been starting it */
+    uint64_t failed_hosts;    /* one bit for each of these hosts */
     unsigned crash_restarts;  /* by Skein, since an operator last intervened */
     uint64_t restarted_after; /* the time of the crash that Skein has last answered */
     bool is_settled;          /* its record was running or crashed, with one holder at most */

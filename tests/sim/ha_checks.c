@@ -21,7 +21,7 @@
 #include "agent/core/ha/failures.h"
 #include "agent/core/ha/whole.h"
 #include "agent/core/state/fence.h"
-#include "tests/sim/ha.h"
+#include "tests/sim/all.h"
 
 /* A host must have been well for this long to count as well. The time covers frames that the
  * network delays, and the age of the answers on which a fencer may act. */
@@ -192,6 +192,8 @@ void ha_check_started(struct sim *s, int host, int vm, bool by_skein)
             s->counts->restarts_with_wrong_clocks++;
             break;
         }
+    if (s->all != NULL)
+        all_note_office_start(s, vm, by_skein);
     v->shut_down = v->shutdown_noticed = false;
     v->restarts += by_skein;
     s->counts->restarts += by_skein;

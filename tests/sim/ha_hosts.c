@@ -517,6 +517,20 @@ static int find_half(struct sim *s, int host, int vm)
     return m->from == host ? m->to : m->from;
 }
 
+static bool may_run_on(const struct sim *s, int vm, int host)
+{
+    const struct migration *m = &s->migrations[vm];
+    if (s->doms[host][vm].present || (m->active && m->to == host))
+        return true;
+    /* The host may have claimed the VM for a start or a migration. */
+    for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);)
+        if (plan_item_live(at.item) && text_is(at.item->move->uuid, s->uuids[vm]) &&
+            text_is(at.item->move->to, s->hosts[host].name))
+            return true;
+    const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
+    return record != NULL && ha_holder(record, s->hosts[host].name) != NULL;
+}
+
 /* After a power cut of all hosts, no earlier failure counts against a VM. */
 static void note_power_loss(struct sim *s, int host)
 {
@@ -526,8 +540,10 @@ static void note_power_loss(struct sim *s, int host)
     s->ha->had_blackout = s->ha->had_blackout || all_are_off;
     for (int vm = 0; vm < s->n_vms; vm++) {
         const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
-        if (s->doms[host][vm].present || ha_running_on(s, vm) < 0 || s->migrations[vm].active)
+        if (may_run_on(s, vm, host)) {
             s->ha->vms[vm].host_failures++;
+            s->ha->vms[vm].failed_hosts |= UINT64_C(1) << host;
+        }
         if (all_are_off)
             s->ha->vms[vm].lost_host = false;
         else if (s->doms[host][vm].present ||
