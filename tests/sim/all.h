@@ -460,14 +460,13 @@ bool all_plan_is_open(const struct plan *p);
 bool all_was_turned_down(const struct plan *p); /* by a user */
 const struct plan_item *all_find_open_action(const struct sim *s, const struct plan *p, int vm);
 bool all_is_at_work(const struct sim *s, const struct plan_item *i);
-bool all_share_drain(const struct sim *s, const char *host, const char *other);
 /* Returns the number of the VM's migrations that have ended in this state after `since`. */
 unsigned all_count_results(const struct sim *s, int vm, Skein__ActionState state, msec since,
                            msec *ret_last);
 /* Returns true if the work's own approval, or work of at least equal priority, delays it. */
 bool all_is_held_up(const struct sim *s, const struct all_work *work);
 bool all_is_backing_off(const struct sim *s, const struct all_work *work);
-bool all_is_breaker_open(const struct sim *s);
+bool all_is_breaker_open(const struct sim *s, const char *class);
 bool all_may_migrate(const struct sim *s, const struct all_work *work);
 
 /* ---- all_slots.c ---- */

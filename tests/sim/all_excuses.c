@@ -84,16 +84,6 @@ static bool has_action_at_work(const struct sim *s, const struct plan *p)
 
 /* ---- other work (docs/concepts/plans.md, "Competing plans") ---- */
 
-/* The hosts of one drain command share their plans. */
-bool all_share_drain(const struct sim *s, const char *host, const char *other)
-{
-    const Skein__HostAdmin *a = admin_host(state_admin(s->witness), host);
-    const Skein__HostAdmin *b = admin_host(state_admin(s->witness), other);
-    if (a == NULL || b == NULL || a->drain == NULL)
-        return text_is(host, other);
-    return texts_equal(a->drain, b->drain);
-}
-
 static bool is_own_plan(const struct plan *p, const struct all_work *work)
 {
     return work->plan != NULL ? p == work->plan : text_is(p->body->class, work->class);
@@ -312,7 +302,7 @@ static bool is_ordered_by_users(const char *class)
 }
 
 /* docs/reference/health-codes.md, SKEIN_BREAKER_OPEN */
-static bool is_breaker_open_for(const struct sim *s, const char *class)
+bool all_is_breaker_open(const struct sim *s, const char *class)
 {
     bool counts_policies =
         !is_ordered_by_users(class) || state_cluster_version(s->witness) < CLUSTER_VERSION_0_8;
@@ -334,11 +324,6 @@ static bool is_breaker_open_for(const struct sim *s, const char *class)
     }
     n_failed = count_separate_failures(failures, n_failed);
     return n_failed >= BREAKER_AFTER && n_failed >= n_others;
-}
-
-bool all_is_breaker_open(const struct sim *s)
-{
-    return is_breaker_open_for(s, "optimise");
 }
 
 static bool obeys_breaker(const struct all_work *work)
@@ -386,7 +371,7 @@ bool all_may_migrate(const struct sim *s, const struct all_work *work)
         return false;
     if (all_gates_close_host(s, work->class, vm, host) || has_unknown_place(s, vm))
         return false;
-    if (all_is_backing_off(s, work) || (obeys_breaker(work) && is_breaker_open_for(s, work->class)))
+    if (all_is_backing_off(s, work) || (obeys_breaker(work) && all_is_breaker_open(s, work->class)))
         return false;
     return !all_is_held_up(s, work);
 }

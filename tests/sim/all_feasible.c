@@ -247,13 +247,13 @@ static bool may_make_room(const struct sim *s, const struct all_work *work, int 
 {
     if (!list_has_word("drain recovery", ' ', work->class))
         return false;
-    /* An open plan may be making room already. */
-    if (has_open_plan_of(s, is_restart(work) ? "recovery make-room" : "drain"))
-        return false;
     if (all_may_be_held(s, vm) || was_moved_by_hand(s, vm))
         return false;
     if (!is_restart(work))
         return true;
+    /* An open plan may be making room already. */
+    if (has_open_plan_of(s, "recovery make-room"))
+        return false;
     msec failed_at = s->all->vms[vm].failed_at;
     if (failed_at != 0 && s->now - failed_at < MAKE_ROOM_BACKOFF_MS)
         return false;

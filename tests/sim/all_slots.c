@@ -31,6 +31,16 @@ static bool crosses_sites(const struct sim *s, const struct plan_move *m)
            all_is_remote(s, sim_host_index(s, m->to));
 }
 
+/* The hosts of one drain command share its limit. */
+static bool share_drain(const struct sim *s, const char *host, const char *other)
+{
+    const Skein__HostAdmin *a = admin_host(state_admin(s->witness), host);
+    const Skein__HostAdmin *b = admin_host(state_admin(s->witness), other);
+    if (a == NULL || b == NULL || a->drain == NULL)
+        return text_is(host, other);
+    return texts_equal(a->drain, b->drain);
+}
+
 /* A drain may exceed the default limits, but need not. Its --concurrency is only a further upper
  * limit (docs/reference/cli.md, "skein drain"). */
 static bool lacks_slot(const struct sim *s, struct question q)
@@ -48,7 +58,7 @@ static bool lacks_slot(const struct sim *s, struct question q)
             take_slot(&out, may_keep);
         if (text_is(m->to, q.wanted->to))
             take_slot(&in, may_keep);
-        if (all_share_drain(s, m->from, q.wanted->from))
+        if (share_drain(s, m->from, q.wanted->from))
             take_slot(&drain, may_keep);
         if (crosses_sites(s, m) && crosses_sites(s, q.wanted))
             take_slot(&link, may_keep);

@@ -75,7 +75,7 @@ static bool is_breaker_open(const struct sim *s, const struct told_work *work,
 {
     if (work->plan != NULL && list_has_word("user rollback recovery", ' ', work->plan->body->class))
         return false;
-    return all_is_breaker_open(s);
+    return all_is_breaker_open(s, work->plan != NULL ? work->plan->body->class : "drain");
 }
 
 static bool exceeds_hourly_limit(const struct sim *s, const struct told_work *work,
@@ -105,19 +105,16 @@ static bool involves_host(const struct sim *s, const struct plan *p, int host)
     return false;
 }
 
-/* The hosts of one command share their plans, and so do all drains that await approval. A host that
- * is woken ahead of any migrations may serve every drain. */
-static bool may_be_shared_with(const struct sim *s, const struct plan *p, int host)
+/* All drains that await approval share one plan. A host that is woken ahead of any migrations may
+ * serve every drain. */
+static bool may_serve_every_drain(const struct plan *p)
 {
     if (p->state == ALL_PLAN(PENDING_APPROVAL))
         return true;
-    bool only_wakes = true;
-    FOR_EACH_ITEM (item, p) {
-        if (all_share_drain(s, s->hosts[host].name, item->move->from))
-            return true;
-        only_wakes &= item->move->type == PLAN_WAKE;
-    }
-    return only_wakes;
+    FOR_EACH_ITEM (item, p)
+        if (item->move->type != PLAN_WAKE)
+            return false;
+    return true;
 }
 
 /* docs/concepts/plans.md, "Competing plans": work without a plan waits for plans of at least its
@@ -134,7 +131,7 @@ static bool has_rival_plan(const struct sim *s, const struct told_work *work, in
             return true;
         if (host < 0)
             continue;
-        if (!is_restore && text_is(p->body->class, "drain") && may_be_shared_with(s, p, host))
+        if (!is_restore && text_is(p->body->class, "drain") && may_serve_every_drain(p))
             return true;
         if (involves_host(s, p, host))
             return true;

@@ -295,8 +295,11 @@ static void note_acknowledgement(struct sim *s, const char *about)
             is_on_host = true; /* the acknowledgement may have deleted the record */
         /* The user also gives up a VM that still runs on a host that is away. */
         int runs_on = ha_running_on(s, vm);
-        if (text_is(about, s->uuids[vm]) || is_on_host)
-            s->all->vms[vm].is_given_up = runs_on < 0 || !all_is_well(s, runs_on);
+        if (!text_is(about, s->uuids[vm]) && !is_on_host)
+            continue;
+        s->all->vms[vm].is_given_up = runs_on < 0 || !all_is_well(s, runs_on);
+        if (text_is(about, s->uuids[vm])) /* no restore has to start it any longer */
+            s->all->vms[vm].drain_stop = DRAIN_STOP_NONE;
     }
 }
 
