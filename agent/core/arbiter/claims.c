@@ -1,6 +1,7 @@
 #include "agent/core/arbiter/claims.h"
 
 #include "agent/core/arbiter/shutdowns.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/state/backoff.h"
 #include "proto/json_write.h"
@@ -50,7 +51,7 @@ bool claims_awaits_source_report(const struct arbiter *a, const struct plan_item
     if (m->type != PLAN_MIGRATE || plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
         return false;
     return is_within(a->s->now.wall, (msec)item->report->ended_at_ms, REPORT_DELAY_MS) &&
-           view_vm_on(a->view, m->from, m->uuid) != NULL;
+           reports_has_vm(view_find(a->view, m->from), a->s, m->uuid, REPORTS_ANY_TIME) != TRI_NO;
 }
 
 static bool has_open_action(const struct plan *p, const struct plan_move *subject,

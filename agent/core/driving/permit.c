@@ -59,20 +59,24 @@ static bool restart_is_due(const struct drive *v)
     return false;
 }
 
-/* A VM is not started while any reachable host reports it as active. */
+/* A VM is not started while a reachable host runs it, or holds it and cannot list its VMs. */
 static bool start_is_due(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
     if (m->definition_digest != NULL)
         return restart_is_due(v);
+    const Skein__VmRecord *record = ha_vm(state_ha(v->state), m->uuid);
     FOR_EACH_VIEW_HOST (h, v->view) {
-        const Skein__VmDetail *vm = view_vm_on(v->view, h->name, m->uuid);
-        if (vm == NULL || !vm->has_state || vm->state == SKEIN__VM_STATE__VM_STOPPED ||
-            !reports_are_recent(h, v->s))
-            continue;
-        struct err why;
+        enum tri is_active = reports_has_active_vm(h, v->s, m->uuid, REPORTS_ANY_TIME);
         bool there = strcmp(h->name, m->to) == 0;
-        err_set(&why, ERR_CONFLICT, "VM %s is already active on %s", m->vm, h->name);
+        bool is_other_holder = !there && record != NULL && ha_holder(record, h->name) != NULL;
+        struct err why;
+        if (is_active == TRI_YES)
+            err_set(&why, ERR_CONFLICT, "VM %s is already active on %s", m->vm, h->name);
+        else if (is_active == TRI_UNKNOWN && is_other_holder && reports_are_recent(h, v->s))
+            err_set(&why, ERR_CONFLICT, "VM %s may be running on %s", m->vm, h->name);
+        else
+            continue;
         driver_found(v, there ? SKIPPED : CANCELLED, there ? ERR_OK : ERR_CONFLICT, why.msg, "");
         return false;
     }
@@ -316,25 +320,6 @@ static bool occupies_needed_slot(const struct drive *v)
     return false;
 }
 
-/* A VM that has arrived or started on a draining host gets its plan only after this one. */
-static bool delays_rest_of_drain(const struct drive *v)
-{
-    const char *source = v->i->move->from;
-    if (work_of(v->p->body)->scope != SCOPE_DRAIN || !facts_hypervisor_works(v, source))
-        return false;
-    if (!admin_drains(state_admin(v->state), source))
-        return false;
-    const struct view_host *host = view_find(v->view, source);
-    for (size_t i = 0; host != NULL && i < host->n_vms; i++) {
-        const Skein__VmDetail *vm = host->vms[i];
-        const struct plan_move subject = {.type = PLAN_MIGRATE, .uuid = vm->uuid};
-        bool can_migrate = vm->state == SKEIN__VM_STATE__VM_RUNNING && vm->n_blockers == 0;
-        if (can_migrate && plan_body_next_of_subject(v->p->body, &subject, NULL) == NULL)
-            return true;
-    }
-    return false;
-}
-
 bool driver_outcome_holds_up_plan(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
@@ -348,7 +333,7 @@ bool driver_outcome_holds_up_plan(const struct drive *v)
         v->s->now.mono - v->run->progress_at < SHORT_PATIENCE_MS;
     if (is_recent)
         return false;
-    return delays_later_step(v) || occupies_needed_slot(v) || delays_rest_of_drain(v);
+    return delays_later_step(v) || occupies_needed_slot(v);
 }
 
 bool driver_holds_up_others(const struct drive *v)

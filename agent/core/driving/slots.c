@@ -2,6 +2,7 @@
 
 #include "agent/core/driving/drive_pass.h"
 #include "agent/core/driving/facts.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/concurrency.h"
 #include "planner/core/plan/predict.h"
 
@@ -94,8 +95,10 @@ static unsigned moved_by_hand(const struct drive *v, const struct view_host *to,
     unsigned n = 0;
     for (size_t i = 0; to != NULL && i < to->n_incoming; i++) {
         const Skein__VmDetail *vm = to->incoming[i];
-        n += (from == NULL || view_vm_on(v->view, from, vm->uuid) != NULL) &&
-             !is_moved_by_plan(v, vm->uuid);
+        if (from != NULL &&
+            reports_has_vm(view_find(v->view, from), v->s, vm->uuid, REPORTS_ANY_TIME) == TRI_NO)
+            continue;
+        n += !is_moved_by_plan(v, vm->uuid);
     }
     return n;
 }

@@ -33,13 +33,13 @@ static void add_uuid(char **list, size_t *n, const Skein__VmRecord *vm)
         list[(*n)++] = vm->uuid;
 }
 
-/* Returns true if the VM's host is reachable and reports the VM as active. */
+/* Returns true if the VM's host is reachable, holds the VM and has not reported it as off. */
 static bool is_seen_running(const struct round *r, const Skein__VmRecord *vm)
 {
     const struct view_host *h = view_find(r->view, vm->host);
-    const Skein__VmDetail *seen = view_vm_on(r->view, vm->host, vm->uuid);
-    return vm->n_holders > 0 && seen != NULL && seen->state != SKEIN__VM_STATE__VM_STOPPED &&
-           view_reachable(h);
+    if (vm->n_holders == 0 || h == NULL || !view_reachable(h))
+        return false;
+    return reports_has_active_vm(h, r->s, vm->uuid, REPORTS_ANY_TIME) != TRI_NO;
 }
 
 /* ---- shutdown ---- */
@@ -59,10 +59,11 @@ static json_t *list_needed(const struct round *r, Skein__VmRecord *const *vms, s
         bool stops = desired_get_turn(vms[i]) != CLUSTER_TURN(NONE) || has_started_late(vms[i]);
         if (!stops || !is_seen_running(r, vms[i]))
             continue;
-        if (shutdown_proof_has_crashed(r->view, vms[i]->host, vms[i]->uuid))
+        const Skein__VmDetail *vm = view_vm_on(r->view, vms[i]->host, vms[i]->uuid);
+        if (vm == NULL || shutdown_proof_has_crashed(vms[i], vms[i]->host))
             continue;
-        _cleanup_json_ json_t *order = start_order_describe(
-            r->d->planning->start_order, r->state, view_vm_on(r->view, vms[i]->host, vms[i]->uuid));
+        _cleanup_json_ json_t *order =
+            start_order_describe(r->d->planning->start_order, r->state, vm);
         JSON_EACH (name, json_at(order, "vms"))
             json_object_set_new(needed, json_string_value(name), json_true());
     }

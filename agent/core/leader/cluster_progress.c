@@ -39,7 +39,7 @@ void leader_note_shutdown_progress(struct leader *d, const struct progress_conte
     Skein__VmRecord *const *records;
     for (size_t i = 0, n = ha_vms(state_ha(c->state), &records); i < n; i++) {
         const Skein__VmRecord *vm = records[i];
-        if (vm->n_holders == 0 || shutdown_proof_has_crashed(c->view, vm->host, vm->uuid))
+        if (vm->n_holders == 0 || shutdown_proof_has_crashed(vm, vm->host))
             continue;
         if (json_object_get(unconfirmed, vm->host) != NULL &&
             progress_judge_host(c, vm->host) == CONDITION_CURRENT)
@@ -96,8 +96,11 @@ void leader_get_shutdown_progress(const struct leader *d, const struct progress_
 /* Examples are an I/O error, because the storage is not back yet, and a broken migration. */
 static bool is_paused_by_fault(const struct progress_context *c, const Skein__VmRecord *vm)
 {
-    const Skein__VmDetail *seen = view_vm_on(c->view, vm->host, vm->uuid);
-    return seen != NULL && seen->state == SKEIN__VM_STATE__VM_PAUSED && !seen->paused_by_user;
+    const Skein__VmDetail *seen = NULL;
+    if (reports_find_vm(view_find(c->view, vm->host), c->s, vm->uuid, REPORTS_ANY_TIME, &seen) !=
+        TRI_YES)
+        return false;
+    return seen->state == SKEIN__VM_STATE__VM_PAUSED && !seen->paused_by_user;
 }
 
 /* The start does not wait for a silent host in maintenance, where the VM may have stopped. */
@@ -121,7 +124,7 @@ static void describe_start(const struct progress_context *c, struct progress *re
                 progress_add_name(&down, vm->name);
             else if (is_on_written_off_host(c, vm))
                 progress_add_name(&unknown, vm->name);
-            else if (shutdown_proof_has_crashed(c->view, vm->host, vm->uuid))
+            else if (shutdown_proof_has_crashed(vm, vm->host))
                 progress_add_name(&crashed, vm->name);
             else if (is_paused_by_fault(c, vm))
                 progress_add_name(&paused, vm->name);

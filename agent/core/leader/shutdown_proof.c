@@ -5,10 +5,10 @@
 #include "agent/core/model/snapshot.h"
 #include "agent/core/state/hosts.h"
 
-bool shutdown_proof_has_crashed(const struct view *view, const char *host, const char *uuid)
+bool shutdown_proof_has_crashed(const Skein__VmRecord *vm, const char *host)
 {
-    const Skein__VmDetail *vm = view_vm_on(view, host, uuid);
-    return vm != NULL && vm->state == SKEIN__VM_STATE__VM_CRASHED;
+    const Skein__VmHolder *holder = ha_holder(vm, host);
+    return holder != NULL && holder->fault == HA_FAULT(PANIC);
 }
 
 /* The summary can be newer than the list, and counts the crashed domains too. */
@@ -59,7 +59,7 @@ json_t *shutdown_proof_list_unconfirmed_hosts(const struct leader *d, const stru
         for (size_t k = 0; k < vms[i]->n_holders; k++) {
             const char *holder = vms[i]->holders[k]->host;
             if (!state_host_is_removed(state, holder) &&
-                !shutdown_proof_has_crashed(view, holder, vms[i]->uuid))
+                !shutdown_proof_has_crashed(vms[i], holder))
                 json_object_set_new(hosts, holder, json_string("VMs are recorded as running"));
         }
     FOR_EACH_VIEW_HOST (h, view) {

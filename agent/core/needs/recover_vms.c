@@ -169,8 +169,10 @@ static bool may_be_down(const struct recovery_round *r, const Skein__VmRecord *v
     const struct view_host *h = view_find(r->view, vm->host);
     bool is_new_leader = r->s->now.mono - r->needs->term->began < EXPECTED_MS;
     if (!remembered_host(h, r->needs->term->conf)) {
-        const Skein__VmDetail *seen = view_vm_on(r->view, vm->host, vm->uuid);
-        return seen != NULL ? seen->state == SKEIN__VM_STATE__VM_STOPPED : is_new_leader;
+        const Skein__VmDetail *seen = NULL;
+        if (reports_find_vm(h, r->s, vm->uuid, REPORTS_ANY_TIME, &seen) != TRI_YES)
+            return is_new_leader;
+        return seen->state == SKEIN__VM_STATE__VM_STOPPED;
     }
     if (h == NULL)
         return is_new_leader;

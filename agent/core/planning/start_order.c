@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "agent/core/fleet/remembered.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/orders/tags.h"
 #include "proto/base/names.h"
 #include "proto/base/quantity.h"
@@ -223,9 +223,8 @@ static int check_ready(const struct start_order_context *c, const Skein__VmRecor
     }
     e->held_at = 0;
     /* After a power cut, a record says "running" until its host has reported the reboot. */
-    const Skein__VmDetail *seen = view_vm_on(c->view, record->host, record->uuid);
-    if (seen == NULL || seen->state == SKEIN__VM_STATE__VM_STOPPED ||
-        remembered_host(view_find(c->view, record->host), c->step->conf))
+    const struct view_host *host = view_find(c->view, record->host);
+    if (reports_has_active_vm(host, c->step, record->uuid, REPORTS_ANY_TIME) != TRI_YES)
         return err_set(err, ERR_UNAVAILABLE, "%s is not known to run on %s", record->name,
                        record->host);
     return check_answers(c, record, e, err);

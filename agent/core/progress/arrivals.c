@@ -37,8 +37,10 @@ static bool brings_vm(const struct step *s, const struct view *view, const struc
     bool has_just_migrated = plan_state_running(p->state) && term_has_just_migrated(s, item);
     if (!adds_vm || !(is_live || is_unlisted || has_just_migrated))
         return false;
-    const Skein__VmDetail *vm = view_vm_on(view, m->to, m->uuid);
-    if (vm == NULL || vm->state == SKEIN__VM_STATE__VM_INCOMING)
+    const Skein__VmDetail *vm = NULL;
+    if (reports_find_vm(view_find(view, m->to), s, m->uuid, REPORTS_ANY_TIME, &vm) != TRI_YES)
+        return true;
+    if (vm->state == SKEIN__VM_STATE__VM_INCOMING)
         return true;
     /* An outdated list can show the VM as off, for example from a leftover definition. */
     bool is_off =

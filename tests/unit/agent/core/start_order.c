@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "agent/core/fleet/reports.h"
 #include "agent/core/ha/ha_priv.h"
 #include "agent/core/planning/start_order.h"
 #include "proto/canon.h"
@@ -59,7 +60,7 @@ static void add_tag(struct site *t, int vm, const char *key, const char *value)
 static void site_init(struct site *t, const char *const after[VMS], const char *timeout)
 {
     static const char *const names[] = {"db", "app", "web"};
-    *t = (struct site){.conf = {.host = "hv1", .trust = &trust},
+    *t = (struct site){.conf = {.host = "hv1", .trust = &trust, .stale_after = 15000},
                        .address = (char *)"192.0.2.7:5432"};
     t->step = (struct step){.now = {.mono = 1000, .wall = 1000},
                             .conf = &t->conf,
@@ -112,6 +113,8 @@ static void report_running(struct site *t, int i)
     Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
     Skein__VmDetail *vm = &t->details[i];
     summary.host = (char *)"hv1";
+    reports_put_hypervisor_state(&summary, true);
+    CODEC_SET(vm, state, SKEIN__VM_STATE__VM_RUNNING);
     detail.summary = &summary;
     detail.vms = &vm;
     detail.n_vms = 1;
