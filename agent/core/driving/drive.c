@@ -143,7 +143,7 @@ static void ask_source(const struct drive *v)
         CODEC_SET(&question, withholds_wake, r->stop || is_frozen);
     }
     if (shutdown_must_give_way(&v->pass->arbiter, v->p, v->i))
-        CODEC_SET(&question, withholds_wake, 1); /* the source then stops asking the guest */
+        CODEC_SET(&question, gives_way, 1);
     const Skein__VmRecord *record = ha_vm(state_ha(v->state), v->i->move->uuid);
     if (start && is_restart(v) && record != NULL) {
         question.definition = record->definition;

@@ -56,7 +56,7 @@ static void repeat_request_if_due(struct action *a, struct step *s)
 
 void vm_note_leader_query(struct action *a, const Skein__StartAction *query)
 {
-    if (!query->withholds_wake || action_is_terminal(a) || a->outcome.code != ERR_OK)
+    if (!query->gives_way || action_is_terminal(a) || a->outcome.code != ERR_OK)
         return;
     if (action_has_started(a))
         err_set(&a->outcome, ERR_CANCELLED,
