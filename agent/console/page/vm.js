@@ -16,6 +16,26 @@ import { readTimeline, timelineOf, whyOf } from './timeline.js'
 /** For this long after a migration, the source may have reported the VM as gone before the destination has reported it. */
 const SETTLING = 8000
 
+/**
+ * Says whether the VM should run, and until or from when.
+ * @param {Vm & {desired?: {state: string, source: string, by?: string, starts_at?: string, stops_at?: string, runs_until?: string, is_due?: boolean, awaits_host?: boolean}}} vm
+ */
+function desiredText({ desired, host }) {
+  if (!desired) return undefined
+  if (desired.state === 'off') return 'This VM stays off until a user starts it.'
+  if (desired.state === 'running') {
+    if (desired.awaits_host) return `This VM was running when ${host} failed, and starts when that host is in service again.`
+    if (desired.runs_until) return `No policy stops this VM before ${time(desired.runs_until)}, because a user has started it for that time.`
+    if (desired.stops_at) return `This VM should run. Its next stop is at ${time(desired.stops_at)}.`
+    return 'This VM should run.'
+  }
+  if (desired.is_due) return 'The cause of this VM\'s shutdown has ended, so Skein starts it as soon as it can.'
+  if (desired.source === 'cluster') return 'This VM starts with the cluster.'
+  if (desired.source === 'drain') return `A drain has stopped this VM, which starts when ${desired.by} is in service again.`
+  if (desired.starts_at) return `Policy ${desired.by} has stopped this VM, and starts it at ${time(desired.starts_at)}.`
+  return `Policy ${desired.by} has stopped this VM, which starts when the policy asks for that, or is switched off.`
+}
+
 /** @param {Vm} vm @param {Entry | undefined} last its last migration @param {import('./types.js').Plan[]} plans that have not ended and involve it */
 function whyHere(vm, last, plans) {
   const arrived = vm.last_move ? `The VM arrived on this host at ${time(vm.last_move)}.` : 'No migration of this VM is on record.'
@@ -57,6 +77,7 @@ export async function vmPage(view) {
   return [
     h('h1', {}, h('bdi', {}, vm.name), ' ', badge(vm.availability ?? vm.state)),
     figures([['Cores in use', quantity(vm.cpu_used_cores, `of ${vm.vcpus ?? '?'}`)], ['Memory', memory(vm.memory_mib)], ['Owner', vm.owner ?? 'unknown']]),
+    h('div', {}, desiredText(vm) && h('p', {}, desiredText(vm))),
     whyHere(vm, moves.find((entry) => entry.state === 'SUCCEEDED'), plans),
     h('div', {}, record && protectionCard(record, view)),
     obstacle ? card('Destinations', h('p', {}, obstacle)) : destinationsCard(view, vm),
