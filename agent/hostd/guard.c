@@ -158,7 +158,7 @@ int guard_verify_tls_exception(const struct check *c, const struct plan_move *mo
 /* An agent also requests the removal at each start without HA, when there is nothing to remove. */
 static int check_gate_removal(const struct check *c, struct err *err)
 {
-    _cleanup_(freep) char *list = start_gate_path(c->guard->state_dir, "", "protected");
+    _cleanup_(freep) char *list = start_gate_path(c->guard->state_dir, "", START_GATE_PROTECTED);
     _cleanup_(trust_command_done) struct trust_command t = {0};
     _cleanup_(ha_command_done) struct ha_command command = {0};
     if (!file_exists(list))
@@ -292,6 +292,8 @@ void guard_authorize_and_run_job(struct guard *g, Skein__Hostd__Request *request
         ledger_mark_succeeded(g->ledger, c.completes);
     if (ret->err.code == ERR_OK && c.job->kind == HV_START)
         ledger_set_vm_stopped(g->ledger, c.job->move.uuid, false);
+    if (ret->err.code == ERR_OK && c.job->kind == HV_OBSERVE && ret->detail != NULL)
+        ledger_note_running_vms(g->ledger, ret->detail, g->boot);
     guard_unlock(g);
 }
 

@@ -31,6 +31,7 @@ struct guard {
     struct hypervisor *hv;
     const struct address_proofs *proofs;
     const char *state_dir; /* root's, which has the files of the start gate */
+    uint64_t boot;         /* of this host (agent/io/host/boot.h) */
     /* Protects the members below and the ledger. Never held during a hypervisor call. */
     pthread_mutex_t lock;
     struct node_conf conf;     /* only host, cluster_uuid, own, trust and settings are set */

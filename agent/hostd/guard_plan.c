@@ -84,11 +84,15 @@ static bool is_drain(const struct plan_body *body)
 }
 
 /* No signature approves a plan of the class "start", so it may concern only a VM that was shut down
- * with an approval. An arriving definition proves itself, because its source has checked that. */
+ * with an approval. An arriving definition proves itself, because its source has checked that.
+ * A VM that was running when this host went down may also start here again, as it is defined. */
 static int check_stopped(const struct check *c, const struct plan_move *move, struct err *err)
 {
     bool arrives = move->type == PLAN_MIGRATE && strcmp(move->to, c->guard->conf.host) == 0;
     if (move->type == PLAN_WAKE || arrives || ledger_is_vm_stopped(c->guard->ledger, move->uuid))
+        return 0;
+    if (move->type == PLAN_START &&
+        ledger_was_vm_interrupted(c->guard->ledger, move->uuid, c->guard->boot))
         return 0;
     return err_set(err, ERR_DENIED, "Skein has not shut down VM %s, so its start needs an approval",
                    move->vm);
@@ -148,8 +152,9 @@ static int verify_signatures(struct check *c, const Skein__VmDetail *vm, struct 
     snprintf(grant->move.vm, sizeof grant->move.vm, "%s", move->vm);
     snprintf(grant->move.to, sizeof grant->move.to, "%s", grant->is_source ? move->to : move->from);
     c->job->files = copy_or_null(move->files);
+    /* Only the agent knows a drain's fallback. The flag returns with the VM's next start. */
     if (move->type == PLAN_SHUTDOWN)
-        grant->move.autostart = plan_move_is_policy_power(body, move);
+        grant->move.autostart = c->asked->move.autostart;
     if (c->job->kind != HV_START)
         return 0;
     return take_start(c, body, move, &verdict, err);

@@ -1,5 +1,6 @@
 #include "agent/hostd/ledger.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -7,6 +8,7 @@
 #include "proto/base/fd.h"
 #include "proto/base/log.h"
 #include "proto/base/texts.h"
+#include "proto/canon.h"
 #include "tls/pki/file.h"
 #include "tls/pki/names.h"
 
@@ -15,6 +17,7 @@
 #define PERMANENT "kept-"
 #define TEMPORARY "tmp-"
 #define CONSENT PERMANENT "consent"
+#define RUNNING PERMANENT "running"
 /* An hourly limit covers only 55 minutes, as the agent counts actions earlier than skein-hostd. */
 #define HOURLY_WINDOW_MS (55 * 60000)
 #define HOURLY_FILE_MAX (1 << 20)
@@ -209,6 +212,44 @@ bool ledger_is_vm_stopped(const char *directory, const char *uuid)
 {
     _cleanup_(freep) char *path = xasprintf("%s/" PERMANENT "stopped-%s", directory, uuid);
     return uuid_is_valid(uuid) && access(path, F_OK) == 0;
+}
+
+/* ---- running VMs ---- */
+
+/* Returns {UUID: the boot in which the VM last ran}. */
+static json_t *read_running_vms(const char *directory)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/" RUNNING, directory);
+    json_t *vms = json_load_file(path, 0, NULL);
+    return vms != NULL ? vms : json_object();
+}
+
+void ledger_note_running_vms(const char *directory, const Skein__HostDetail *seen, uint64_t boot)
+{
+    _cleanup_json_ json_t *before = read_running_vms(directory);
+    _cleanup_json_ json_t *after = seen->partial ? json_copy(before) : json_object();
+    _cleanup_json_ json_t *this_boot = json_sprintf("%" PRIx64, boot);
+    for (size_t i = 0; i < seen->n_vms; i++) {
+        const Skein__VmDetail *vm = seen->vms[i];
+        json_t *last = json_object_get(before, vm->uuid);
+        if (vm->has_state && vm->state != SKEIN__VM_STATE__VM_STOPPED)
+            json_object_set(after, vm->uuid, this_boot);
+        else if (last != NULL && (!vm->has_state || vm->crashed || !json_equal(last, this_boot)))
+            json_object_set(after, vm->uuid, last);
+    }
+    if (json_equal(before, after))
+        return;
+    struct err err;
+    _cleanup_(freep) char *text = json_dumps(after, JSON_COMPACT);
+    if (text != NULL && put(directory, RUNNING, text, strlen(text), &err) < 0)
+        log_err(&err, "cannot record which VMs are running");
+}
+
+bool ledger_was_vm_interrupted(const char *directory, const char *uuid, uint64_t boot)
+{
+    _cleanup_json_ json_t *vms = read_running_vms(directory);
+    const char *last = json_string_value(json_object_get(vms, uuid));
+    return last != NULL && strtoull(last, NULL, 16) != boot;
 }
 
 void ledger_delete_expired(const char *directory)

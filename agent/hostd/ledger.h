@@ -61,6 +61,13 @@ bool ledger_test_and_clear_deferred_start(const char *directory, const char *uui
 void ledger_set_vm_stopped(const char *directory, const char *uuid, bool is_stopped);
 bool ledger_is_vm_stopped(const char *directory, const char *uuid);
 
+/* ---- the VMs that have run here, and have not been seen to shut down ---- */
+
+/* Takes an observation of the boot `boot`. */
+void ledger_note_running_vms(const char *directory, const Skein__HostDetail *seen, uint64_t boot);
+/* Returns true if the VM was running when an earlier boot than `boot` ended. */
+bool ledger_was_vm_interrupted(const char *directory, const char *uuid, uint64_t boot);
+
 /* Deletes the temporary entries whose signatures have long expired. */
 void ledger_delete_expired(const char *directory);
 

@@ -14,6 +14,7 @@
 #include "agent/io/config/devices.h"
 #include "agent/io/config/settings_file.h"
 #include "agent/io/effects/roll_program.h"
+#include "agent/io/host/boot.h"
 #include "agent/io/host/storage/mounts.h"
 #include "agent/io/host/unapplied_edits.h"
 #include "agent/io/hostd/job_codec.h"
@@ -356,6 +357,7 @@ int hostd_init_server(struct hostd *h, struct err *err)
     pthread_mutex_init(&g->lock, NULL);
     g->ledger = xasprintf("%s/" HOSTD_LEDGER, h->config->host_dir);
     g->state_dir = h->config->host_dir;
+    g->boot = boot_identity();
     g->proofs = &guard_address_proofs;
     g->conf = (struct node_conf){.host = h->config->host,
                                  .cluster_uuid = trust_cluster(g->store)->uuid,

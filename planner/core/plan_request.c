@@ -52,6 +52,7 @@ static const struct member {
     MEMBER(parameters, OBJECT, NULL),
     MEMBER(copy_storage, FLAG, NULL),
     MEMBER(host_cpu, NAMES, NULL),
+    MEMBER(interrupted, NAMES, NULL),
     MEMBER(obstacles, OBJECT, NULL),
     MEMBER(every_host, FLAG, NULL),
     MEMBER(rule, OBJECT, NULL),

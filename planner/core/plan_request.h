@@ -35,8 +35,8 @@
     X(DRILL, "drill", "hosts class reason", "hosts")                                               \
     /* The leader's own wake-up of these hosts, or of those that the saturated hosts need. */      \
     X(WAKE, "wake", "hosts saturated unreliable booting ignored reason", "hosts")                  \
-    /* The leader's own start of shut-off VMs that Skein has stopped. */                           \
-    X(START, "start", "vms class reason", "vms")                                                   \
+    /* The leader's own start of shut-off VMs that should run. */                                  \
+    X(START, "start", "vms interrupted class reason", "vms")                                       \
     /* The next wave of a site drain. A preview covers all remaining waves. */                     \
     X(WAVE, "wave", "order shut_off class reason", "order")                                        \
     /* The next hosts of a rolling update. A preview covers all remaining hosts. */                \
@@ -64,9 +64,10 @@ struct plan_request {
     bool preview; /* display only: the result is an outcome document instead of a plan */
 
     /* The hosts and VMs that the request concerns. */
-    const json_t *hosts; /* [NAME] */
-    const json_t *moves; /* [{"vm": UUID, "to": NAME}] */
-    const json_t *order; /* the signed command of a site drain (site_waves.h) */
+    const json_t *hosts;       /* [NAME] */
+    const json_t *moves;       /* [{"vm": UUID, "to": NAME}] */
+    const json_t *order;       /* the signed command of a site drain (site_waves.h) */
+    const json_t *interrupted; /* [UUID]: those of a start's `vms` that must stay on their hosts */
 
     /* Input for the HA restart check. A drain request with `vms` also runs this check. */
     const json_t *vms;      /* [UUID]: only these VMs restart */

@@ -87,7 +87,7 @@ skein_recover() {
 skein_end() {
     admin_on hv1 ha disable >/dev/null
     for host in $HOSTS; do
-        wait_until 20 lab exec "$host" test ! -e /etc/libvirt/hooks/qemu.d/50-skein-start-gate
+        wait_until 20 lab exec "$host" test ! -e /var/lib/skein/start-gate/protected
     done
     lab agent stop
 }

@@ -86,9 +86,21 @@ static void drill_fails_without_quorum(struct sim *s)
 
 /* ---- VMs that are down ---- */
 
+/* Without high availability, a host gets back the VMs that it was running, and no others. */
+static void returning_host_gets_its_vms(struct sim *s)
+{
+    ha_kill_vm(s, 1);
+    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_VMS_DOWN"));
+    ha_power_off(s, &s->hosts[HV4], MINUTE);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4);
+    run_for(s, MINUTE);
+    EXPECT(s, ha_running_on(s, 1) < 0);
+}
+
 /* skein host remove migrates the shut-off VMs, and then stops the agent. */
 static void down_vm_leaves_removed_host(struct sim *s)
 {
+    send_for_hosts(s, "cordon", HV4); /* keeps the VM down after the reboot */
     ha_power_off(s, &s->hosts[HV4], MINUTE);
     run_for(s, 2 * MINUTE);
     EXPECT(s, has_finding(s, "SKEIN_VMS_DOWN"));
@@ -474,6 +486,7 @@ static void restore_waits_for_down_vm(struct sim *s)
     send_for_hosts(s, "cordon", HV3);
     send_for_hosts(s, "drain", HV1);
     EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4 && !has_open_plan(s));
+    send_for_hosts(s, "cordon", HV4); /* keeps the VM down after the reboot */
     ha_power_off(s, &s->hosts[HV4], 3 * MINUTE);
     restart_all_agents(s);
     run_for(s, MINUTE);
@@ -765,6 +778,7 @@ static const struct all_scenario scenarios[] = {
      .play = urgent_work_beside_full_queues},
     {"drill-fails-without-quorum", 3, "ha", "1", .play = drill_fails_without_quorum,
      .arrange = add_fence_devices},
+    {"returning-host-gets-its-vms", 4, "", "44", .play = returning_host_gets_its_vms},
     {"down-vm-leaves-removed-host", 4, "", "4", .play = down_vm_leaves_removed_host},
     {"crashed-vm-arrives-unlisted", 4, "", "4", .play = crashed_vm_arrives_unlisted},
     {"unreported-arrival-loses-power", 4, "", "1", .play = unreported_arrival_loses_power},

@@ -64,8 +64,8 @@ static void advise_repair(struct buf *text, const char *host, size_t n)
     if (n == 0)
         return;
     buf_addf(text,
-             "for %zu %s with local disks, repair %s and switch it on: VMs with autostart then "
-             "start, and skein vm start VM starts the others; ",
+             "for %zu %s with local disks, repair %s and switch it on, and the VMs start "
+             "again; ",
              n, vms_word(n), host);
 }
 

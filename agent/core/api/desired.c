@@ -65,6 +65,8 @@ void api_put_desired(const struct api_context *c, const struct api_schedules *sc
     put_time(shown, "since", (msec)desired.changed_ms);
     if (should_run) {
         put_precedence(c, &desired, shown);
+        if (desired_awaits_own_host(vm))
+            json_object_set_new(shown, "awaits_host", json_true());
         put_time(shown, "stops_at", json_integer_at_path(stop, "at"));
     } else {
         put_start(c, &desired, json_object_get(schedules->starts, vm->uuid), shown);

@@ -49,9 +49,28 @@ static void add_ignored_shutdowns(const struct api_context *c, json_t *health)
         }
 }
 
+/* SKEIN_VMS_DOWN names these VMs too, but not why they stay down. */
+static void add_failed_restarts(const struct api_context *c, json_t *health)
+{
+    Skein__VmRecord *const *down;
+    size_t n_down = ha_down_vms(state_ha(c->state), &down);
+    for (size_t i = 0, n = 0; i < n_down && n < FINDINGS_MAX; i++) {
+        if (!desired_awaits_own_host(down[i]))
+            continue;
+        _cleanup_(freep) char *fault = find_fault(down[i], down[i]->desired);
+        if (fault == NULL)
+            continue;
+        _cleanup_(freep) char *text = xasprintf("VM %s was running when %s failed, and %s",
+                                                down[i]->name, down[i]->host, fault);
+        api_add_finding(health, CHECK_VM_NOT_STARTED, down[i]->name, api_text(text));
+        n++;
+    }
+}
+
 void api_add_stopped_vm_findings(const struct api_context *c, json_t *health)
 {
     add_ignored_shutdowns(c, health);
+    add_failed_restarts(c, health);
     struct governed_cursor at = {0};
     for (size_t n = 0; n < FINDINGS_MAX && state_next_governed_vm(c->state, &at);) {
         if (!desired_is_stopped_by_skein(&at.desired))

@@ -284,7 +284,7 @@
       "to see which VMs cannot move, run: skein drain --dry-run @")                                \
     X(SHUTDOWN_IGNORED, "warning", "a guest ignores the request to shut down",                     \
       "shut @ down from inside the guest; install the QEMU guest agent, or enable ACPI")           \
-    X(VM_NOT_STARTED, "warning", "a VM that Skein stopped cannot start again",                     \
+    X(VM_NOT_STARTED, "warning", "Skein cannot start a VM that should run",                        \
       "fix the cause, and Skein tries again; or start the VM yourself: skein vm start VM")
 
 enum check {

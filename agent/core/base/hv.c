@@ -11,6 +11,7 @@ struct hv_job hv_job_take(struct hv_job *job)
     job->vm = NULL;
     job->definition = NULL;
     job->files = NULL;
+    job->boot_guarded = NULL;
     job->questions = NULL;
     job->call = NULL;
     job->fence = NULL;
@@ -39,6 +40,7 @@ void hv_job_done(struct hv_job *job)
     skein__vm_detail__free_unpacked(TAKE_PTR(job->vm), NULL);
     free(TAKE_PTR(job->definition));
     free(TAKE_PTR(job->files));
+    free(TAKE_PTR(job->boot_guarded));
     free(TAKE_PTR(job->questions));
     free(TAKE_PTR(job->call));
     free(TAKE_PTR(job->fence));

@@ -104,7 +104,7 @@ enum hv_kind {
     HV_FORGET,   /* remove this host's obsolete copy of a VM, as move.forget says, with its saved
                   * memory. Keeps its disks, NVRAM and TPM state */
     HV_GATE,     /* the job's definition lists the protected UUIDs, one per line: install the start
-                  * gate with that list. NULL: remove the start gate */
+                  * gate with that list. NULL: keep the gate only for `boot_guarded` */
     HV_DISK_LOOK, /* source: the disk of a VM that stays, and the copy that move.copy names -> disk.
                    * An answer, too: it is not running */
     HV_DISK_COPY, /* source: begin that copy; refuses where a block job runs on the disk. OK: it
@@ -284,6 +284,7 @@ struct hv_job {
     Skein__VmDetail *vm;   /* ADMIT: what will arrive; owned by the job */
     char *definition;      /* DESCRIBE, START: domain XML or NULL; owned by the job */
     char *files;           /* MIGRATE, DISK_COPY: see approved_files.h; owned by the job */
+    char *boot_guarded;    /* GATE: see reporter_list_boot_guarded(); NULL: unchanged; likewise */
     char *questions;       /* ASK: as hook_questions makes them; owned by the job */
     struct manager_call *call;       /* MANAGER; likewise */
     struct fence_call *fence;        /* FENCE; likewise */

@@ -8,7 +8,7 @@
 #include "agent/core/execution/proof.h"
 #include "agent/core/model/concurrency.h"
 #include "agent/core/plan/cache.h"
-#include "agent/core/state/state.h"
+#include "agent/core/state/desired.h"
 #include "planner/core/model/defects.h"
 #include "planner/core/model/rekey.h"
 #include "proto/base/cause.h"
@@ -75,7 +75,7 @@ static struct action *action_add(struct exec *e, Skein__JournalRecord *record)
     return a;
 }
 
-static void take_parameters(struct action *a, const struct plan_body *body,
+static void take_parameters(const struct exec *e, struct action *a, const struct plan_body *body,
                             const struct plan_move *m)
 {
     a->type = m->type;
@@ -90,8 +90,10 @@ static void take_parameters(struct action *a, const struct plan_body *body,
     a->move.map = m->map != NULL ? *m->map : (struct site_map){0};
     a->move.bandwidth_mib_s = m->how.bandwidth_mib_s;
     a->estimate_ms = m->slow_estimate_ms;
-    a->move.autostart =
-        m->type == PLAN_SHUTDOWN ? plan_move_is_policy_power(body, m) : m->autostart;
+    a->move.autostart = m->autostart;
+    /* Autostart is suspended for as long as Skein keeps the VM off. */
+    if (m->type == PLAN_SHUTDOWN)
+        a->move.autostart = state_describe_stop(e->state, body, m).target == DESIRED(OFF_UNTIL);
     a->files = copy_or_null(m->files);
     a->ejects = m->ejects;
     a->move.restarts = m->definition_digest != NULL;
@@ -140,7 +142,7 @@ void exec_load(struct exec *e, const Skein__JournalRecord *record)
         plan_body_parse(record->body.data, record->body.len, &body, NULL) >= 0) {
         const struct plan_move *move = plan_body_move(body, record->action);
         if (move != NULL)
-            take_parameters(a, body, move);
+            take_parameters(e, a, body, move);
         plan_body_free(body);
     }
 }
@@ -446,7 +448,7 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     a->record->has_deadline_mono_ms = deadline > 0;
     a->record->deadline_mono_ms = (uint64_t)deadline;
     a->order = budget_order_of(&verdict);
-    take_parameters(a, body, move);
+    take_parameters(e, a, body, move);
     if (lacks_zstd) /* not every host reports whether its QEMU was built with zstd */
         a->move.how.zstd_level = 0;
     a->move.synchronous_writes = synchronous_writes;

@@ -51,6 +51,8 @@ struct start_gate {
     uint64_t job;       /* HV_GATE; 0: none is running */
     char *own;          /* the reporter's list, as the last job had it; owned */
     char *stored;       /* the complete list of the last job; NULL: it removed the gate; owned */
+    char *boot_guarded; /* of the last job that had this list; owned */
+    bool has_booted;    /* a job has ended, so the hook defers no more starts */
     msec store_mono;    /* when the job is repeated although nothing has changed */
     msec list_mono;     /* when the lists are next compared */
     struct err failure; /* of the last job */
@@ -79,6 +81,7 @@ void start_gate_free(struct start_gate *g)
     free(g->requests);
     free(g->own);
     free(g->stored);
+    free(g->boot_guarded);
     free(g);
 }
 
@@ -119,7 +122,8 @@ void start_gate_ask(struct start_gate *g, struct step *s, uint64_t token,
     /* Only the voters know whether another host's VM is protected. This host may have been down, in
      * standby or cut off when the VM became protected. Another manager's VM is never protected. */
     bool may_be_protected = incoming && !disabled && strcmp(call->query, "managed") != 0;
-    bool needs_grant = may_be_protected || strcmp(call->query, "listed") == 0 ||
+    bool at_boot = strcmp(call->query, "boot") == 0;
+    bool needs_grant = may_be_protected || at_boot || strcmp(call->query, "listed") == 0 ||
                        is_known_as_protected(g, call->path) ||
                        (!incoming && is_known_to_run_elsewhere(g, call->path, s->conf->host));
     if (!needs_grant && (disabled || !has_leader)) {
@@ -136,6 +140,10 @@ void start_gate_ask(struct start_gate *g, struct step *s, uint64_t token,
     snprintf(r->uuid, sizeof r->uuid, "%s", call->path);
     if (incoming) {
         r->claim = reporter_claim(g->reporter, s, r->uuid, HA_CLAIM(INCOMING), 0);
+        return;
+    }
+    if (at_boot) {
+        r->claim = reporter_claim_boot_start(g->reporter, s, r->uuid);
         return;
     }
     if (call->body.len > 0) {
@@ -189,8 +197,8 @@ static bool decide(const struct start_gate *g, struct step *s, struct request *r
     bool is_held_elsewhere = granted < 0 && err.code == ERR_CONFLICT;
     if (granted == 0)
         err_set(&err, ERR_TIMEOUT,
-                "%s cannot reach a quorum of voters, which must record the hosts on which a "
-                "protected VM may run; to start the VM anyway, see --override-start-gate in "
+                "%s cannot reach a quorum of voters, which must record the hosts on which "
+                "the VM may run; to start the VM anyway, see --override-start-gate in "
                 "skein-agent(8)",
                 s->conf->host);
     bool passes = granted > 0 || (!r->needs_grant && !is_held_elsewhere);
@@ -216,7 +224,12 @@ static void keep_list_stored(struct start_gate *g, struct step *s)
     if (g->job != 0 || s->now.mono < g->list_mono || !reporter_is_synced(g->reporter))
         return;
     _cleanup_(freep) char *own = reporter_gate_list(g->reporter, s->conf->host), *list = NULL;
-    if (own == NULL || (texts_equal(own, g->own) && s->now.mono < g->others_mono))
+    if (own == NULL)
+        return;
+    _cleanup_(freep) char *guarded = reporter_list_boot_guarded(g->reporter);
+    bool is_same =
+        texts_equal(own, g->own) && (guarded == NULL || texts_equal(guarded, g->boot_guarded));
+    if (is_same && s->now.mono < g->others_mono)
         return;
     if (reporter_consent(g->reporter) != NULL || own[0] != '\0') {
         list = complete_list(g, own);
@@ -226,9 +239,10 @@ static void keep_list_stored(struct start_gate *g, struct step *s)
     } else if (g->removal == REMOVAL_REFUSED) {
         list = xstrdup("\n");
     }
-    if (texts_equal(own, g->own) && texts_equal(list, g->stored) && s->now.mono < g->store_mono)
+    if (is_same && texts_equal(list, g->stored) && s->now.mono < g->store_mono)
         return;
-    struct hv_job job = {.kind = HV_GATE, .definition = list != NULL ? xstrdup(list) : NULL};
+    struct hv_job job = {
+        .kind = HV_GATE, .definition = copy_or_null(list), .boot_guarded = copy_or_null(guarded)};
     const Skein__Vote *disable = reporter_get_ha_disable_command(g->reporter);
     if (list == NULL && disable != NULL)
         hv_job_attach_signed_command(&job, &disable->envelope, (msec)disable->at_ms);
@@ -237,14 +251,18 @@ static void keep_list_stored(struct start_gate *g, struct step *s)
     free(g->stored);
     g->own = TAKE_PTR(own);
     g->stored = TAKE_PTR(list);
+    if (guarded != NULL)
+        replace_copy(&g->boot_guarded, guarded);
 }
 
 static void list_stored(struct start_gate *g, struct step *s, const struct err *err)
 {
     g->job = 0;
+    g->has_booted = g->has_booted || err->code != ERR_DENIED;
     if (err->code == ERR_OK) {
+        bool is_installed = g->stored != NULL || is_nonempty(g->boot_guarded);
         reporter_gate_stored(g->reporter, g->own);
-        g->store_mono = g->stored != NULL ? s->now.mono + STORE_CHECK : INT64_MAX;
+        g->store_mono = is_installed ? s->now.mono + STORE_CHECK : INT64_MAX;
         if (g->removal == REMOVAL_REFUSED)
             g->removal = REMOVAL_DEFERRED;
     } else if (err->code == ERR_DENIED && g->stored == NULL && g->removal == REMOVAL_NOT_REFUSED) {
@@ -269,7 +287,7 @@ void start_gate_tick(struct start_gate *g, struct step *s)
     keep_list_stored(g, s);
     obsolete_tick(&g->obsolete, s, g->view, g->reporter);
     parking_advance_cluster_shutdown(&g->parking, s, g->reporter);
-    if (reporter_is_synced(g->reporter))
+    if (g->has_booted)
         boot_starts_tick(&g->boot, s, g->reporter);
 }
 
@@ -277,7 +295,7 @@ void start_gate_hv(struct start_gate *g, struct step *s, const struct hv_result 
 {
     if (result->job == g->job)
         list_stored(g, s, &result->err);
-    else if (!boot_starts_hv(&g->boot, s, result) &&
+    else if (!boot_starts_hv(&g->boot, s, g->reporter, result) &&
              !parking_on_shutdown_job_result(&g->parking, s, result))
         obsolete_hv(&g->obsolete, s, result);
 }

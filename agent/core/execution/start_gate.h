@@ -3,7 +3,10 @@
  * A protected VM may start, and any VM may migrate in, only after the voters have recorded this
  * host as a holder. An unprotected VM starts even if no voter is reachable. The gate also writes
  * the list of protected VMs to disk, for libvirt's hook to use while the agent is down. It removes
- * local copies of VMs that were restarted on other hosts (execution/obsolete.h). */
+ * local copies of VMs that were restarted on other hosts (execution/obsolete.h).
+ *
+ * After a boot, the gate also holds back the VMs that have shared disks without locks, whether or
+ * not high availability is enabled, because they may have been started elsewhere meanwhile. */
 #ifndef SKEIN_AGENT_CORE_EXECUTION_START_GATE_H
 #define SKEIN_AGENT_CORE_EXECUTION_START_GATE_H
 
@@ -25,7 +28,8 @@ struct start_gate *start_gate_new(const struct view *view, const struct state *s
 void start_gate_free(struct start_gate *g);
 
 /* call->path is the VM's UUID, and call->method is "start" or "incoming". call->query is "listed"
- * if the stored list has the VM, and otherwise "managed" if another manager owns the VM.
+ * if the stored list has the VM, "boot" if the VM is guarded because the host has just booted, and
+ * otherwise "managed" if another manager owns the VM.
  * call->body has the keys of the disks that a start will write to (disk_key_append()).
  * The answer (EFFECT_ANSWER) is {} or {"refusal": TEXT}.
  * The method "deferred" reports a start that was refused during the boot, and has no answer. */

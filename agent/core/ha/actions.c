@@ -103,7 +103,9 @@ void ha_end_start(struct ha *ha, const char *uuid, Skein__ActionState result, st
 void ha_count_failed_start(struct ha *ha, const char *uuid, const char *message, struct ha_time now)
 {
     const Skein__VmRecord *known = ha_vm(ha, uuid);
-    if (known == NULL || !desired_is_stopped_by_skein(known->desired))
+    if (known == NULL)
+        return;
+    if (!desired_is_stopped_by_skein(known->desired) && !desired_awaits_own_host(known))
         return;
     Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
     HA_SET(vm->desired, failed_starts, vm->desired->failed_starts + 1);

@@ -1,6 +1,7 @@
 #include "agent/core/ha/desired.h"
 
 #include "agent/core/ha/ha_priv.h"
+#include "agent/core/ha/protection.h"
 #include "agent/core/ha/records_0_7.h"
 #include "agent/core/orders/library.h"
 #include "planner/core/model/power_policies.h"
@@ -23,6 +24,15 @@ bool desired_awaits_recovery(const Skein__VmRecord *vm)
     if (desired_get_turn(vm) != CLUSTER_TURN(START))
         return false;
     return vm->protect && ha_vm_is_down(vm);
+}
+
+bool desired_awaits_own_host(const Skein__VmRecord *vm)
+{
+    if (vm->interrupted_on == NULL || !text_is(vm->interrupted_on, vm->host))
+        return false;
+    if (vm->protect || vm->missing || text_is(vm->obstacle, HA_OBSTACLE_MANAGED))
+        return false;
+    return desired_of(vm).target == DESIRED(RUNNING);
 }
 
 static bool is_by_policy_or_drain(const Skein__DesiredState *desired)
@@ -151,6 +161,9 @@ static void follow_start(Skein__VmRecord *vm, const Skein__VmReport *report, str
         desired_set(vm, make_resumed(desired), now);
         return;
     }
+    if (desired->target == DESIRED(RUNNING) && desired->failed_starts > 0)
+        desired_set(vm, make_resumed(desired), now); /* forgets the failures */
+    desired = vm->desired;
     /* A restart fulfils the wish. The report of an earlier start can follow a shutdown's permit. */
     if (desired->target == DESIRED(RUNNING) || desired_is_stopping(desired))
         return;

@@ -38,6 +38,10 @@ Skein__ClusterTurn desired_get_turn(const Skein__VmRecord *vm);
 /* Returns true if a cluster start has left it to high availability to start the VM. */
 bool desired_awaits_recovery(const Skein__VmRecord *vm);
 
+/* Returns true if the VM should start again on its own host, which has failed while it ran the VM.
+ * High availability restarts the protected VMs instead. */
+bool desired_awaits_own_host(const Skein__VmRecord *vm);
+
 /* Returns true if a policy or a drain has stopped the VM, and Skein is to start it again. */
 bool desired_is_stopped_by_skein(const Skein__DesiredState *desired);
 /* Returns true if Skein has asked the guest to shut down, and has not seen that happen. */

@@ -4,6 +4,7 @@
 #include "agent/core/ha/ha_priv.h"
 #include "agent/core/orders/order.h"
 #include "proto/base/shell.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 /* ---- interruptions ---- */
@@ -78,6 +79,9 @@ void ha_interrupt(Skein__VmRecord *vm, const Skein__HostRecord *host, Skein__Pro
         add_interruption(vm, host, proof, at);
     }
     set_interrupted(vm, at);
+    /* Only the records of cluster version 0.8 have a desired state. */
+    if (!vm->protect && vm->desired != NULL && text_is(vm->host, host->host))
+        replace_copy(&vm->interrupted_on, host->host);
 }
 
 /* Statements that the host has already signed can no longer be applied. */

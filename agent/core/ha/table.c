@@ -243,6 +243,8 @@ void ha_set_state(Skein__VmRecord *vm, Skein__RecordState state, msec at)
     bool down = state == HA_RECORD(INTERRUPTED) || state == HA_RECORD(CRASHED);
     if (state != vm->state)
         HA_SET(vm, down_since_ms, down ? (uint64_t)at : 0);
+    if (state != HA_RECORD(INTERRUPTED))
+        free(TAKE_PTR(vm->interrupted_on));
     HA_SET(vm, state, state);
 }
 

@@ -113,6 +113,14 @@ void ha_distrust_inventory(struct ha *ha, const json_t *hosts, struct ha_time no
     ha_force_host_resync(ha, now);
 }
 
+void ha_expect_unknown_host(struct ha *ha, const char *host, struct ha_time now)
+{
+    if (ha_host(ha, host) != NULL || ha->n_hosts >= HA_HOSTS_MAX)
+        return;
+    expect_report(ha, host, 0);
+    HA_SET(&ha_find_host(ha, host)->record, revision, now.index);
+}
+
 bool ha_awaits_host_report(const Skein__HostRecord *host)
 {
     return host->unheard && !ha_is_proven_lost(host);

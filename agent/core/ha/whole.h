@@ -25,6 +25,9 @@ void ha_import_stops(struct ha *ha, const struct ha *backup, struct ha_time now)
 /* After a recovery, marks every VM as unverified and the listed hosts as unheard, and ends the
  * losses of those hosts. Does nothing if high availability is disabled. */
 void ha_distrust_inventory(struct ha *ha, const json_t *hosts, struct ha_time now);
+/* Also waits for this host, unless it has a record. Another host remembers it as a member, so it
+ * may have joined after the backup, or in the lost part of the log. */
+void ha_expect_unknown_host(struct ha *ha, const char *host, struct ha_time now);
 bool ha_awaits_host_report(const Skein__HostRecord *host);
 
 /* For a record under edit whose host does not have the VM. Returns false if the VM cannot be on a

@@ -73,6 +73,12 @@ int writers_check_restart(const struct ha *ha, const Skein__VmRecord *vm, struct
     return check_disks(ha, &w, ERR_CONFLICT, err);
 }
 
+int writers_check_unattended_start(const struct ha *ha, const char *uuid, const char *host,
+                                   const Skein__WrittenDisks *disks, struct err *err)
+{
+    return check_disks(ha, &(struct new_writer){uuid, disks, host}, ERR_CONFLICT, err);
+}
+
 int writers_check_claim(const struct ha *ha, const char *host, const Skein__VmClaim *claim,
                         struct err *err)
 {

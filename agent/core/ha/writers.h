@@ -12,6 +12,10 @@
  */
 int writers_check_claim(const struct ha *ha, const char *host, const Skein__VmClaim *claim,
                         struct err *err);
+/* Returns ERR_CONFLICT if a VM on another host than `host` may write to one of these disks. It also
+ * applies without high availability. */
+int writers_check_unattended_start(const struct ha *ha, const char *uuid, const char *host,
+                                   const Skein__WrittenDisks *disks, struct err *err);
 /* Returns ERR_CONFLICT if another VM has taken over a disk of the interrupted VM. */
 int writers_check_restart(const struct ha *ha, const Skein__VmRecord *vm, struct err *err);
 

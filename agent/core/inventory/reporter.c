@@ -6,6 +6,7 @@
 #include "proto/base/order.h"
 #include "proto/base/sorted.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 /* In a large fleet, the leader holds a series of settings back for up to a minute (leader/tell.c).
  */
@@ -217,6 +218,17 @@ uint64_t reporter_claim_start(struct reporter *r, struct step *s, const char *uu
     return r->last_handle;
 }
 
+uint64_t reporter_claim_boot_start(struct reporter *r, struct step *s, const char *uuid)
+{
+    const struct local_vm *vm = reporter_vms_find(r, uuid);
+    struct claim *c = add_claim(r, uuid, HA_CLAIM(START));
+    c->at_boot = true;
+    for (size_t i = 0; vm != NULL && i < vm->disks.n; i++)
+        disk_keys_add(&c->disks, vm->disks.items[i]);
+    reporter_tick(r, s);
+    return r->last_handle;
+}
+
 Skein__WrittenDisks reporter_describe_disks(const struct reporter *r, const struct disk_keys *keys)
 {
     Skein__WrittenDisks disks = SKEIN__WRITTEN_DISKS__INIT;
@@ -309,11 +321,22 @@ static void send_claim(struct reporter *r, struct step *s, struct claim *c)
     claim.uuid = c->uuid;
     CODEC_SET(&claim, kind, c->kind);
     CODEC_SET(&claim, fingerprint, c->fingerprint);
+    claim.has_at_boot = claim.at_boot = c->at_boot;
     m.claims = claims;
     m.n_claims = 1;
     r->request_claim = c->handle;
     r->request_digest = 0;
     send_statement(r, s, &m);
+}
+
+/* The voters may have lost the records of the hosts that joined last (ha/whole.h). */
+static void name_known_hosts(const struct reporter *r, const struct step *s,
+                             Skein__HostStatement *m)
+{
+    /* A new agent's view still lacks the silent hosts that it remembers. */
+    _cleanup_json_ json_t *remembered = view_hosts(r->view, s->conf->host, s->now);
+    JSON_EACH (host, json_object_get(remembered, "hosts"))
+        ARRAY_PUSH(m->known_hosts, m->n_known_hosts, xstrdup(text_of(host, "name")));
 }
 
 /* A statement without reports closes this host's loss. */
@@ -322,6 +345,8 @@ static void send_reports(struct reporter *r, struct step *s)
     Skein__HostStatement *m = xmalloc(sizeof *m);
     skein__host_statement__init(m);
     reporter_vms_report(r, s, m);
+    if (r->synced->host->unheard)
+        name_known_hosts(r, s, m);
     r->dirty = false;
     r->request_claim = 0;
     r->request_digest = reporter_digest(&m->base);

@@ -40,6 +40,9 @@ size_t reporter_records(const struct reporter *r, Skein__VmRecord *const **ret);
  * line and possibly repeated; "" if there are none. NULL: not known yet, so keep the stored list.
  * To be freed. */
 char *reporter_gate_list(const struct reporter *r, const char *host);
+/* Lists the UUIDs of the VMs whose start must wait for the voters after a boot, because no lock
+ * would stop a second copy. The format is the same. NULL: not known yet. To be freed. */
+char *reporter_list_boot_guarded(const struct reporter *r);
 /* The hook is installed and this list is on disk. Only a listed VM is reported as protected. */
 void reporter_gate_stored(struct reporter *r, const char *list);
 
@@ -50,6 +53,8 @@ uint64_t reporter_claim(struct reporter *r, struct step *s, const char *uuid, Sk
 /* Claims the start of a VM that will write to these disks. ERR_EXISTS: one has another writer. */
 uint64_t reporter_claim_start(struct reporter *r, struct step *s, const char *uuid,
                               const struct disk_keys *disks);
+/* Claims the start of a VM of this host that a boot has caused (ha/single_copy.h). */
+uint64_t reporter_claim_boot_start(struct reporter *r, struct step *s, const char *uuid);
 /* 1: granted. 0: not decided yet. Negative: refused, and err says why. */
 int reporter_claim_result(const struct reporter *r, uint64_t handle, struct err *err);
 /* Call this for every handle: when libvirt lists the VM as active (as it does while the hook runs),

@@ -4,6 +4,7 @@
 #define SKEIN_AGENT_CORE_INVENTORY_REPORTER_PRIV_H
 
 #include "agent/core/inventory/reporter.h"
+#include "planner/core/model/model.h"
 #include "proto/codec.h"
 
 /* A VM that is on this host, or that has disappeared and still has a record. */
@@ -15,6 +16,7 @@ struct local_vm {
     Skein__VmDetail *detail; /* owned: without measurements; NULL if the VM has disappeared */
     uint64_t fingerprint;    /* of the current definition and detail */
     struct disk_keys disks;
+    enum tri is_unlocked; /* a shared disk has no lock, as of the last description */
 
     /* From the last HV_DEFINITION job. */
     uint64_t read_fingerprint; /* 0: never read */
@@ -44,6 +46,7 @@ struct claim {
     Skein__ClaimKind kind;
     uint64_t fingerprint;
     struct disk_keys disks; /* of a start */
+    bool at_boot;
     enum claim_state state;
     struct err refusal;
     bool ended;
@@ -94,6 +97,7 @@ struct reporter {
     msec repeat_at;          /* mono: the same reports are not sent again before */
 };
 
+struct local_vm *reporter_vms_find(const struct reporter *r, const char *uuid); /* or NULL */
 /* Takes the view's newest observation of this host. */
 void reporter_vms_observe(struct reporter *r, const struct step *s);
 /* Starts a job for the next definition that must be read, if there is one. */

@@ -22,6 +22,8 @@
 #define GATE_WAIT_PROTECTED_MS 30000
 /* The destination of a migration gets this long to report the VM before it counts as missing. */
 #define ARRIVAL_WAIT_MS 5000
+/* By then, a new agent has described every VM whose storage responds. */
+#define DESCRIBED_AFTER_OBSERVATIONS 20
 #define STATEMENT_DEFINITION_BYTES (256u << 10)
 
 /* The upper half of a fingerprint covers the XML and the signing key. The lower half covers the
@@ -46,7 +48,7 @@ uint64_t reporter_digest(const ProtobufCMessage *message)
 
 /* ---- what this host has ---- */
 
-static struct local_vm *reporter_vms_find(const struct reporter *r, const char *uuid)
+struct local_vm *reporter_vms_find(const struct reporter *r, const char *uuid)
 {
     size_t at = LOWER_BOUND(i, r->n_vms, strcmp(r->vms[i].uuid, uuid) < 0);
     return at < r->n_vms && strcmp(r->vms[at].uuid, uuid) == 0 ? &r->vms[at] : NULL;
@@ -58,8 +60,9 @@ static struct local_vm *find_or_add(struct reporter *r, const char *uuid)
     if (vm != NULL)
         return vm;
     size_t at = LOWER_BOUND(i, r->n_vms, strcmp(r->vms[i].uuid, uuid) < 0);
-    vm = ARRAY_INSERT(r->vms, r->n_vms, r->cap_vms, at,
-                      (struct local_vm){.presence = HA_PRESENCE(ABSENT)});
+    vm = ARRAY_INSERT(
+        r->vms, r->n_vms, r->cap_vms, at,
+        (struct local_vm){.presence = HA_PRESENCE(ABSENT), .is_unlocked = TRI_UNKNOWN});
     snprintf(vm->uuid, UUID_SIZE, "%s", uuid);
     return vm;
 }
@@ -147,6 +150,8 @@ static void take_vm(struct reporter *r, const Skein__VmDetail *observed,
     vm->was_deleted = false;
     if (observed->state == SKEIN__VM_STATE__VM_STOPPED)
         vm->was_seen_off = true;
+    if (!observed->pending)
+        vm->is_unlocked = observed->unlocked ? TRI_YES : TRI_NO;
     disk_keys_done(&vm->disks);
     disk_keys_add_vm(&vm->disks, observed);
     if (vm->detail != NULL && fingerprint == vm->fingerprint)
@@ -311,7 +316,7 @@ static bool wants_protection(const struct reporter *r, const struct local_vm *vm
 
 char *reporter_gate_list(const struct reporter *r, const char *host)
 {
-    if (r->synced == NULL || (r->synced->consent != NULL && (!r->has_foreign || r->observed == 0)))
+    if (r->synced == NULL || !r->has_foreign || r->observed == 0)
         return NULL;
     _cleanup_(freep) const char **uuids = xcalloc(r->n_vms + r->synced->n_vms + 1, sizeof *uuids);
     struct buf list = {0};
@@ -328,6 +333,21 @@ char *reporter_gate_list(const struct reporter *r, const char *host)
         if (i == 0 || strcmp(uuids[i], uuids[i - 1]) != 0)
             buf_addf(&list, "%s\n", uuids[i]);
     buf_add(&list, r->all_protected.data, r->all_protected.len);
+    return buf_take(&list);
+}
+
+char *reporter_list_boot_guarded(const struct reporter *r)
+{
+    _cleanup_(buf_done) struct buf list = {0};
+    for (const struct local_vm *vm = r->vms; vm < r->vms + r->n_vms; vm++) {
+        /* A manager decides for itself where its VMs start. */
+        if (vm->detail == NULL || vm->detail->manager != NULL)
+            continue;
+        if (vm->is_unlocked == TRI_UNKNOWN && r->observed < DESCRIBED_AFTER_OBSERVATIONS)
+            return NULL;
+        if (vm->is_unlocked == TRI_YES)
+            buf_addf(&list, "%s\n", vm->uuid);
+    }
     return buf_take(&list);
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/fleet/agent_versions.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/ha/failures.h"
 #include "agent/core/ha/single_copy.h"
 #include "agent/core/ha/writers.h"
@@ -62,9 +63,23 @@ static int check_can_sync(const struct leader *d, const struct state *state, str
     return 0;
 }
 
+/* The inventory lacks a VM that a user has started on another host while there was no quorum. */
+static int check_boot_start(const struct leader *d, const struct step *s, const struct view *view,
+                            const char *host, const char *uuid, struct err *err)
+{
+    if (!term_knows_fleet(d->term, s, view))
+        return err_set(err, ERR_UNAVAILABLE, "the leader is waiting for the hosts' first reports");
+    FOR_EACH_VIEW_HOST (other, view)
+        if (strcmp(other->name, host) != 0 &&
+            reports_has_active_vm(other, s, uuid, REPORTS_ANY_TIME) == TRI_YES)
+            return err_set(err, ERR_CONFLICT, "the VM is running on %s", other->name);
+    return 0;
+}
+
 /* Keeps refused claims out of the log. The voters repeat ha_check_statement(). */
-static int check_statement(const struct leader *d, const struct state *state, const char *host,
-                           const Skein__HostSigned *m, struct err *err)
+static int check_statement(const struct leader *d, const struct step *s, const struct view *view,
+                           const struct state *state, const char *host, const Skein__HostSigned *m,
+                           struct err *err)
 {
     _cleanup_(decoded_freep) ProtobufCMessage *statement = NULL;
     if (m->host == NULL || strcmp(m->host, host) != 0)
@@ -76,7 +91,13 @@ static int check_statement(const struct leader *d, const struct state *state, co
     const Skein__HostStatement *decoded = (const Skein__HostStatement *)statement;
     if (ha_check_statement(state_ha(state), host, decoded, err) < 0)
         return -(int)err->code;
-    return single_copy_check_claims(state_ha(state), host, decoded, err);
+    if (single_copy_check_claims(state_ha(state), host, decoded, err) < 0)
+        return -(int)err->code;
+    for (size_t i = 0; i < decoded->n_claims; i++)
+        if (decoded->claims[i]->at_boot &&
+            check_boot_start(d, s, view, host, decoded->claims[i]->uuid, err) < 0)
+            return -(int)err->code;
+    return 0;
 }
 
 void leader_inventory_sync(struct leader *d, struct step *s, const struct view *view,
@@ -85,7 +106,8 @@ void leader_inventory_sync(struct leader *d, struct step *s, const struct view *
 {
     struct err err;
     if (check_can_sync(d, state, &err) < 0 ||
-        (sync->statement != NULL && check_statement(d, state, host, sync->statement, &err) < 0)) {
+        (sync->statement != NULL &&
+         check_statement(d, s, view, state, host, sync->statement, &err) < 0)) {
         effect_reply(s, host, id, NULL, &err);
         return;
     }

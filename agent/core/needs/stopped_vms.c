@@ -1,7 +1,10 @@
 #include "agent/core/needs/stopped_vms.h"
 
 #include "agent/core/fleet/reports.h"
+#include "agent/core/ha/single_copy.h"
 #include "agent/core/needs/stopped_vms_0_7.h"
+#include "agent/core/planning/start_order.h"
+#include "agent/core/state/cluster.h"
 #include "agent/core/state/desired.h"
 #include "agent/core/state/disk_moves.h"
 #include "agent/core/state/hosts.h"
@@ -137,6 +140,53 @@ static bool awaits_start(const struct needs_pass *pass, const struct governed_cu
     return pass->s->now.wall >= state_get_start_retry_time(pass->state, &at->desired);
 }
 
+static bool is_host_in_service(const struct state *state, const char *host)
+{
+    if (state_get_cluster_shutdown_or_start(state) != NULL)
+        return false;
+    return !admin_drains(state_admin(state), host) &&
+           admin_host_state(state_admin(state), host) != SKEIN__HOST_STATE__HOST_MAINTENANCE;
+}
+
+static bool is_coming(const struct state *state _unused_, const Skein__VmRecord *vm)
+{
+    return desired_awaits_own_host(vm);
+}
+
+/* Returns true if the VM's host is back after a failure, and may start the VM now. */
+static bool can_resume(const struct needs_pass *pass, const Skein__VmRecord *vm)
+{
+    const Skein__VmDetail *seen = NULL;
+    struct err why;
+    if (!desired_awaits_own_host(vm) || vm->n_holders > 0)
+        return false;
+    if (!is_host_in_service(pass->state, vm->host) ||
+        pass->s->now.wall < state_get_start_retry_time(pass->state, vm->desired))
+        return false;
+    msec since = reports_since_wall(pass->s, (msec)vm->down_since_ms);
+    if (reports_find_vm(view_find(pass->view, vm->host), pass->s, vm->uuid, since, &seen) !=
+            TRI_YES ||
+        seen->state != SKEIN__VM_STATE__VM_STOPPED)
+        return false;
+    if (single_copy_check_unattended_start(state_ha(pass->state), vm->uuid, vm->host, vm->disks,
+                                           &why) < 0)
+        return false;
+    const struct start_order_context order = {pass->needs->planning->start_order, pass->s,
+                                              pass->view, pass->state, is_coming};
+    return start_order_check_dependencies_ready(&order, vm, seen, &why) == 0;
+}
+
+static json_t *list_resuming_vms(const struct needs_pass *pass)
+{
+    json_t *uuids = json_array();
+    Skein__VmRecord *const *down;
+    size_t n = ha_down_vms(state_ha(pass->state), &down);
+    for (size_t i = 0; i < n && json_array_size(uuids) < REQUEST_MAX; i++)
+        if (can_resume(pass, down[i]))
+            json_array_append_new(uuids, json_string(down[i]->uuid));
+    return uuids;
+}
+
 /* The hosts need a moment to report what the last plan has done. */
 static bool has_recent_plan(const struct needs_pass *pass)
 {
@@ -148,7 +198,7 @@ static bool has_recent_plan(const struct needs_pass *pass)
 
 static json_t *make_request(const struct needs_pass *pass)
 {
-    json_t *vms = json_array(), *reason = NULL;
+    json_t *interrupted = list_resuming_vms(pass), *vms = json_copy(interrupted), *reason = NULL;
     struct governed_cursor at = {0};
     while (json_array_size(vms) < REQUEST_MAX && state_next_governed_vm(pass->state, &at)) {
         if (!awaits_start(pass, &at))
@@ -163,8 +213,10 @@ static json_t *make_request(const struct needs_pass *pass)
             reason = json_sprintf(
                 "the drain of %s has ended, so the VMs that it stopped start again", at.desired.by);
     }
-    return json_pack("{s:s, s:s, s:o, s:o*}", "kind", "start", "class", PLAN_CLASS_START, "vms",
-                     vms, "reason", reason);
+    if (reason == NULL)
+        reason = json_string("a host has returned after a failure, so its VMs start again");
+    return json_pack("{s:s, s:s, s:o, s:o, s:o}", "kind", "start", "class", PLAN_CLASS_START, "vms",
+                     vms, "interrupted", interrupted, "reason", reason);
 }
 
 static msec plan_starts(struct needs_pass *pass, const struct need *need)
@@ -178,13 +230,14 @@ static msec plan_starts(struct needs_pass *pass, const struct need *need)
 void needs_state_stopped_vms(struct needs_pass *pass)
 {
     static const struct producer producer = {PRODUCER, plan_starts};
-    bool is_needed = false;
     if (!pass->can_plan)
         return;
     if (state_cluster_version(pass->state) >= CLUSTER_VERSION_0_8)
         release_vms(pass);
     else
         needs_0_7_forget_stopped_vms(pass);
+    _cleanup_json_ json_t *resuming = list_resuming_vms(pass);
+    bool is_needed = json_array_size(resuming) > 0;
     for (struct governed_cursor at = {0}; !is_needed && state_next_governed_vm(pass->state, &at);)
         is_needed = awaits_start(pass, &at);
     if (is_needed)

@@ -1,6 +1,7 @@
-/* stopped_vms.h - the leader's duties for the VMs that Skein has stopped. Pure.
+/* stopped_vms.h - starts the VMs that should run from their own definitions. Pure.
  *
- * The leader starts the VMs whose cause has ended (state/desired.h). It releases a VM from its stop
+ * The leader starts the VMs that Skein has stopped when the cause has ended (state/desired.h), and
+ * the unprotected VMs of a failed host when that host has returned. It releases a VM from its stop
  * if the VM still runs, so that a later shutdown by a user is not undone. It also releases a
  * protected VM that should start on a dead host, which high availability then restarts. */
 #ifndef SKEIN_AGENT_CORE_NEEDS_STOPPED_VMS_H

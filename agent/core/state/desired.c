@@ -85,6 +85,8 @@ static void permit_start(struct state *st, const struct plan *p, const struct pl
     /* A restart fulfils a wish that the record already has. */
     if (vm == NULL || kind == WORK_RECOVERY)
         return;
+    if (kind == WORK_START && vm->desired->target == DESIRED(RUNNING))
+        return;
     Skein__DesiredState start = desired_make(DESIRED(RUNNING), DECIDED_BY(POLICY), p->body->policy);
     if (kind == WORK_USER)
         start = describe_users_start(st, p);
@@ -118,6 +120,9 @@ int state_check_start_plan(const struct state *st, const struct plan_body *body,
         if (m->type == PLAN_WAKE)
             continue;
         const Skein__VmRecord *vm = ha_vm(st->ha, m->uuid);
+        if (vm != NULL && desired_awaits_own_host(vm) && m->type == PLAN_START &&
+            text_is(m->to, vm->host))
+            continue;
         bool has_ended = st->version < CLUSTER_VERSION_0_8
                              ? state_0_7_stop_has_ended(st, m->uuid)
                              : vm != NULL && state_stop_has_ended(st, vm->desired);

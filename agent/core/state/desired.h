@@ -2,7 +2,8 @@
  *
  * A policy, or a drain with the fallback "restart", stops a VM until its cause has ended. A policy
  * starts its own VMs. When the policy is no longer on, or the drain has ended, the leader starts
- * them with a plan of the class "start", which the approval of the shutdown covers. */
+ * them with a plan of the class "start", which the approval of the shutdown covers. Such a plan
+ * also starts an unprotected VM again on the host whose failure has interrupted it. */
 #ifndef SKEIN_AGENT_CORE_STATE_DESIRED_H
 #define SKEIN_AGENT_CORE_STATE_DESIRED_H
 
@@ -24,6 +25,10 @@ struct governed_cursor {
 
 bool state_next_governed_vm(const struct state *st,
                             struct governed_cursor *at); /* st may be NULL */
+
+/* Returns the desired state that this shutdown or suspension sets. It borrows from the plan. */
+Skein__DesiredState state_describe_stop(const struct state *st, const struct plan_body *body,
+                                        const struct plan_move *move);
 
 /* Returns true if Skein has stopped the VM, and the cause has ended: the host is in service again,
  * or the policy is not on. */

@@ -1,6 +1,8 @@
 /* state/inventory.c - the log entries of the VM inventory and of high availability. */
 #include "agent/core/ha/failures.h"
+#include "agent/core/ha/whole.h"
 #include "agent/core/state/cluster.h"
+#include "agent/core/state/hosts.h"
 #include "agent/core/state/records_0_7.h"
 #include "agent/core/state/state_priv.h"
 #include "agent/core/state/timeline.h"
@@ -68,6 +70,17 @@ static void note_vm_failure(struct state *st, const char *host, uint64_t boot,
         timeline_add_event(st->timeline, &e, st->last.at);
 }
 
+/* Call this before the statement ends the wait for its host. */
+static void expect_known_hosts(struct state *st, const char *host, const Skein__HostStatement *m)
+{
+    const Skein__HostRecord *sender = ha_host(st->ha, host);
+    if (st->version < CLUSTER_VERSION_0_8 || sender == NULL || !sender->unheard)
+        return;
+    for (size_t i = 0; i < m->n_known_hosts; i++)
+        if (!state_host_is_removed(st, m->known_hosts[i]))
+            ha_expect_unknown_host(st->ha, m->known_hosts[i], state_ha_time(st));
+}
+
 int state_apply_statement(struct state *st, const Skein__Entry *entry, struct err *err)
 {
     const Skein__HostSigned *m = entry->statement;
@@ -87,6 +100,7 @@ int state_apply_statement(struct state *st, const Skein__Entry *entry, struct er
         note_vm_failure(st, m->host, said->boot, said->vms[i]);
     for (size_t i = 0; st->version < CLUSTER_VERSION_0_8 && i < said->n_vms; i++)
         state_0_7_follow_migration(st, m->host, said->vms[i]);
+    expect_known_hosts(st, m->host, said);
     if (ha_apply_statement(st->ha, m->host, said, time_with_rules(st, entry, &rules), err) < 0)
         return -(int)err->code;
     if (!st->last.repeated)

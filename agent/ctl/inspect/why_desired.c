@@ -39,7 +39,11 @@ static void say_stop(struct why *w, const json_t *desired)
 void why_add_desired_state(struct why *w, const json_t *vm)
 {
     const json_t *desired = json_at(vm, "desired");
-    if (json_path_equals(desired, "state", "running"))
+    if (json_path_is_true(desired, "awaits_host"))
+        why_add_line(
+            w, "It was running when %s failed, and starts when that host is in service again.",
+            text_of(vm, "host"));
+    else if (json_path_equals(desired, "state", "running"))
         say_stop(w, desired);
     else if (json_path_equals(desired, "state", "off-until"))
         say_start(w, desired);

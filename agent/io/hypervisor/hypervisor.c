@@ -335,7 +335,7 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
     case HV_FORGET:
         return ops->start(hv, job, ret);
     case HV_GATE:
-        return ops->gate != NULL ? ops->gate(hv, job->definition, err) : 0;
+        return ops->gate != NULL ? ops->gate(hv, job, err) : 0;
     case HV_DISK_LOOK:
     case HV_DISK_COPY:
     case HV_DISK_PIVOT:

@@ -97,7 +97,7 @@ struct hypervisor_ops {
     /* HV_DESCRIBE, HV_START or HV_FORGET; fills ret->vm, ret->seen and ret->err. */
     int (*start)(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret);
     /* HV_GATE. NULL: this hypervisor has no start gate. */
-    int (*gate)(struct hypervisor *hv, const char *uuids, struct err *err);
+    int (*gate)(struct hypervisor *hv, const struct hv_job *job, struct err *err);
     /* Restores the VM's autostart flag. NULL if a migration preserves that flag. */
     int (*autostart)(struct hypervisor *hv, const char *uuid, struct err *err);
     /* NULL: this hypervisor never reports a pending transfer. */

@@ -29,8 +29,8 @@ static char *hook_script(const char *program, const char *state_dir)
 {
     struct buf b = {0};
     buf_adds(&b, "#!/bin/sh\n"
-                 "# Skein's start gate keeps a protected VM from running on two hosts.\n"
-                 "# skein-agent maintains this file, and `skein ha disable` removes it.\n"
+                 "# Skein's start gate keeps a VM from running on two hosts.\n"
+                 "# skein-agent maintains this file, and removes it when no VM needs it.\n"
                  "case $2 in prepare | migrate) ;; *) exit 0 ;; esac\n"
                  "agent=");
     shell_append_quoted_printf(&b, "%s", program);
@@ -64,7 +64,7 @@ static int reload_libvirt(const char *marker, struct err *err)
     return file_write(marker, "", 0, FILE_KEY_MODE, FILE_ANY_GROUP, err);
 }
 
-static int install_hook(const char *state_dir, struct err *err)
+int start_gate_install(const char *state_dir, bool at_once, struct err *err)
 {
     char program[4096] = "";
     if (readlink("/proc/self/exe", program, sizeof program - 1) < 0)
@@ -83,7 +83,42 @@ static int install_hook(const char *state_dir, struct err *err)
             file_write(START_GATE_HOOK, script, strlen(script), 0755, FILE_ANY_GROUP, err) < 0)
             return -(int)err->code;
     }
-    return file_exists(marker) ? 0 : reload_libvirt(marker, err);
+    return !at_once || file_exists(marker) ? 0 : reload_libvirt(marker, err);
+}
+
+int start_gate_uninstall(struct err *err)
+{
+    if (unlink(START_GATE_HOOK) != 0 && errno != ENOENT)
+        return err_set(err, ERR_IO, "cannot remove " START_GATE_HOOK ": %s", strerror(errno));
+    return 0;
+}
+
+static bool has_file(const char *state_dir, const char *name)
+{
+    _cleanup_(freep) char *path = start_gate_path(state_dir, "", name);
+    return file_exists(path);
+}
+
+bool start_gate_is_needed(const char *state_dir)
+{
+    return has_file(state_dir, START_GATE_PROTECTED) || has_file(state_dir, START_GATE_GUARDED);
+}
+
+/* `text` NULL deletes the file. */
+static int store_list(const char *state_dir, const char *name, const char *text, struct err *err)
+{
+    _cleanup_(freep) char *directory = start_gate_path(state_dir, "", "");
+    _cleanup_(freep) char *path = start_gate_path(state_dir, "", name), *stored = NULL;
+    if (text == NULL) {
+        if (unlink(path) != 0 && errno != ENOENT)
+            return err_set(err, ERR_IO, "cannot remove %s: %s", path, strerror(errno));
+        return 0;
+    }
+    if (file_read(path, strlen(text), &stored, NULL, NULL) == 0 && strcmp(stored, text) == 0)
+        return 0;
+    if (file_make_directory(directory, 0700, err) < 0)
+        return -(int)err->code;
+    return file_write(path, text, strlen(text), FILE_KEY_MODE, FILE_ANY_GROUP, err);
 }
 
 bool start_gate_is_booting(const char *state_dir)
@@ -93,37 +128,45 @@ bool start_gate_is_booting(const char *state_dir)
            strtoull(text, NULL, 10) != boot_identity();
 }
 
+/* The file's modification time tells the hook when the boot has ended. */
+static int keep_boot_guarded(const char *state_dir, struct err *err)
+{
+    _cleanup_(freep) char *path = start_gate_path(state_dir, "", START_GATE_GUARDED), *list = NULL;
+    if (store_list(state_dir, START_GATE_WERE_GUARDED, NULL, err) < 0)
+        return -(int)err->code;
+    if (file_read(path, START_GATE_LIST_MAX, &list, NULL, NULL) < 0)
+        return 0;
+    return store_list(state_dir, START_GATE_WERE_GUARDED, list, err);
+}
+
 /* The agent has already read the deferred starts. */
 static int end_boot(const char *state_dir, struct err *err)
 {
     glob_t found = {0};
-    _cleanup_(freep) char *path = start_gate_path(state_dir, "", "boot");
     _cleanup_(freep) char *pattern = start_gate_path(state_dir, START_GATE_DEFERRED, "*");
     _cleanup_(freep) char *text = xasprintf("%llu\n", (unsigned long long)boot_identity());
     bool any = glob(pattern, 0, NULL, &found) == 0;
     for (size_t i = 0; any && i < found.gl_pathc; i++)
         unlink(found.gl_pathv[i]);
     globfree(&found);
-    if (file_exists(path) && !start_gate_is_booting(state_dir))
-        return 0;
-    return file_write(path, text, strlen(text), FILE_KEY_MODE, FILE_ANY_GROUP, err);
+    if (start_gate_is_booting(state_dir) && keep_boot_guarded(state_dir, err) < 0)
+        return -(int)err->code;
+    return store_list(state_dir, "boot", text, err);
 }
 
-int start_gate_store(const char *state_dir, const char *uuids, struct err *err)
+int start_gate_store(const char *state_dir, const char *protected, const char *boot_guarded,
+                     struct err *err)
 {
-    _cleanup_(freep) char *directory = start_gate_path(state_dir, "", "");
-    _cleanup_(freep) char *list = start_gate_path(state_dir, "", "protected"), *stored = NULL;
-    if (uuids == NULL) {
-        if (file_exists(list) && unlink(START_GATE_HOOK) != 0 && errno != ENOENT)
-            return err_set(err, ERR_IO, "cannot remove " START_GATE_HOOK ": %s", strerror(errno));
-        return unlink(list) == 0 ? end_boot(state_dir, err) : 0;
-    }
-    bool same =
-        file_read(list, strlen(uuids), &stored, NULL, NULL) == 0 && strcmp(stored, uuids) == 0;
-    if (!same && (file_make_directory(directory, 0700, err) < 0 ||
-                  file_write(list, uuids, strlen(uuids), FILE_KEY_MODE, FILE_ANY_GROUP, err) < 0))
+    bool had_lists = start_gate_is_needed(state_dir);
+    if (!had_lists && protected == NULL && !is_nonempty(boot_guarded))
+        return 0;
+    if (store_list(state_dir, START_GATE_PROTECTED, protected, err) < 0 ||
+        end_boot(state_dir, err) < 0)
         return -(int)err->code;
-    return end_boot(state_dir, err) < 0 ? -(int)err->code : install_hook(state_dir, err);
+    const char *guarded = is_nonempty(boot_guarded) ? boot_guarded : NULL;
+    if (boot_guarded != NULL && store_list(state_dir, START_GATE_GUARDED, guarded, err) < 0)
+        return -(int)err->code;
+    return start_gate_is_needed(state_dir) ? 0 : start_gate_uninstall(err);
 }
 
 json_t *start_gate_take_events(const char *state_dir)
@@ -150,13 +193,12 @@ json_t *start_gate_take_events(const char *state_dir)
 
 int start_gate_override(const char *state_dir, const char *vm, const char *user, struct err *err)
 {
-    _cleanup_(freep) char *list = start_gate_path(state_dir, "", "protected");
     _cleanup_(freep) char *path = start_gate_path(state_dir, "override-", vm);
     if (geteuid() != 0)
         return err_set(err, ERR_DENIED, "only root can override the start gate");
     if (vm[0] == '\0' || strchr(vm, '/') != NULL)
         return err_set(err, ERR_INVALID, "\"%s\" is not the name or UUID of a VM", vm);
-    if (!file_exists(list))
+    if (!start_gate_is_needed(state_dir))
         return err_set(err, ERR_NOT_FOUND, "this host has no start gate, so no override is needed");
     return file_write(path, user, strlen(user), FILE_KEY_MODE, FILE_ANY_GROUP, err);
 }

@@ -3,7 +3,11 @@
  * libvirt runs the hook before it starts a VM. The hook asks the agent over a socket
  * (agent/io/daemon/host/agent_start_gate.h), and never calls libvirt. If the agent does not answer,
  * the hook refuses the VMs in the stored list and all incoming migrations, and lets other VMs
- * start. */
+ * start.
+ *
+ * A second list has the VMs that are guarded after a boot. The hook defers their starts until the
+ * agent has reached the voters, and asks the agent for some minutes more, because libvirt-guests
+ * starts one VM after another. Without high availability, the hook does nothing else. */
 #ifndef SKEIN_AGENT_IO_HYPERVISOR_START_GATE_H
 #define SKEIN_AGENT_IO_HYPERVISOR_START_GATE_H
 
@@ -18,6 +22,11 @@
 
 #define START_GATE_SOCKET "start-gate.sock" /* in the agent's own directory */
 #define START_GATE_DIRECTORY "start-gate"   /* in the state directory */
+/* Files in that directory. The first one exists only with high availability. */
+#define START_GATE_PROTECTED "protected"
+#define START_GATE_GUARDED "boot-guarded"
+#define START_GATE_WERE_GUARDED "boot-ended" /* that list, as of the end of the last boot */
+#define START_GATE_LIST_MAX (64u << 20)
 /* Prefixes of files in that directory: overrides that are not in the audit log yet, and starts that
  * were refused during the boot. */
 #define START_GATE_USED "used-"
@@ -36,9 +45,13 @@
  * Returns ERR_EXISTS if another VM on this host writes to one of them. */
 typedef int start_gate_disk_check(const char *xml, struct disk_keys *keys, struct err *err);
 
-/* Stores the list of protected UUIDs and disk keys, and installs the hook. uuids NULL: removes
- * both. */
-int start_gate_store(const char *state_dir, const char *uuids, struct err *err);
+/* Stores the lists of an HV_GATE job, and ends the boot. Removes the hook if no list needs it. */
+int start_gate_store(const char *state_dir, const char *protected, const char *boot_guarded,
+                     struct err *err);
+bool start_gate_is_needed(const char *state_dir); /* by a stored list */
+/* Unless `at_once` is set, libvirt may use the hook only after its next start. */
+int start_gate_install(const char *state_dir, bool at_once, struct err *err);
+int start_gate_uninstall(struct err *err);
 
 /* Returns {"overrides": [AUDIT FIELDS], "deferred": [UUID]}, and deletes the override files. */
 json_t *start_gate_take_events(const char *state_dir);

@@ -21,7 +21,7 @@
 #include "tls/pki/file.h"
 
 #define XML_MAX (16u << 20)
-#define LIST_MAX (64u << 20)
+#define AFTER_BOOT_S 600 /* libvirt-guests may restore many large VMs in turn */
 #define OVERRIDE_S 600
 #define INCOMING_S 60
 #define GRANT_TIMEOUT_S 20 /* longer than the agent waits for the voters */
@@ -120,8 +120,9 @@ static bool check_disks(struct gate_vm *vm)
 static bool is_listed(const struct gate_vm *vm)
 {
     struct err err;
-    _cleanup_(freep) char *path = start_gate_path(vm->state_dir, "", "protected"), *list = NULL;
-    if (file_read(path, LIST_MAX, &list, NULL, &err) < 0)
+    _cleanup_(freep) char *path = start_gate_path(vm->state_dir, "", START_GATE_PROTECTED),
+                          *list = NULL;
+    if (file_read(path, START_GATE_LIST_MAX, &list, NULL, &err) < 0)
         return err.code != ERR_NOT_FOUND;
     for (size_t i = 0; i < vm->disks.n; i++) {
         _cleanup_(buf_done) struct buf line = {0};
@@ -130,6 +131,28 @@ static bool is_listed(const struct gate_vm *vm)
             return true;
     }
     return strstr(list, vm->uuid) != NULL;
+}
+
+static bool is_in_file(const struct gate_vm *vm, const char *name)
+{
+    _cleanup_(freep) char *path = start_gate_path(vm->state_dir, "", name), *list = NULL;
+    return file_read(path, START_GATE_LIST_MAX, &list, NULL, NULL) == 0 &&
+           strstr(list, vm->uuid) != NULL;
+}
+
+static bool is_guarded_after_boot(const struct gate_vm *vm)
+{
+    struct stat list;
+    _cleanup_(freep) char *path = start_gate_path(vm->state_dir, "", START_GATE_WERE_GUARDED);
+    if (stat(path, &list) != 0 || llabs(time(NULL) - list.st_mtime) > AFTER_BOOT_S)
+        return false;
+    return is_in_file(vm, START_GATE_WERE_GUARDED) && is_in_file(vm, START_GATE_GUARDED);
+}
+
+static bool has_high_availability(const struct gate_vm *vm)
+{
+    _cleanup_(freep) char *path = start_gate_path(vm->state_dir, "", START_GATE_PROTECTED);
+    return file_exists(path);
 }
 
 /* Returns a connected socket, or -1. */
@@ -189,12 +212,17 @@ static bool use_override(const struct gate_vm *vm, const char *name_or_uuid)
     return true;
 }
 
-static char *format_question(const struct gate_vm *vm, bool incoming, bool listed)
+static char *format_question(const struct gate_vm *vm, bool incoming, bool listed, bool at_boot)
 {
     struct buf line = {0};
-    const char *unlisted = vm->has_manager ? "managed" : "unlisted";
-    buf_addf(&line, "%s %s %s ", incoming ? "incoming" : "start", listed ? "listed" : unlisted,
-             vm->uuid);
+    const char *status = "unlisted";
+    if (listed)
+        status = "listed";
+    else if (at_boot)
+        status = "boot";
+    else if (vm->has_manager)
+        status = "managed";
+    buf_addf(&line, "%s %s %s ", incoming ? "incoming" : "start", status, vm->uuid);
     for (size_t i = 0; i < vm->disks.n; i++)
         disk_key_append(&line, vm->disks.items[i], ' ');
     buf_adds(&line, "\n");
@@ -208,11 +236,41 @@ static time_t choose_timeout_s(const struct gate_vm *vm, bool needs_grant)
     return vm->disks.n > 0 ? WRITER_TIMEOUT_S : OTHER_TIMEOUT_S;
 }
 
+/* `answer` is the agent's refusal, or NULL if the agent has not answered. */
+static int refuse(const struct gate_vm *vm, bool incoming, const char *answer, const char *fallback)
+{
+    bool deferred = !incoming && start_gate_is_booting(vm->state_dir);
+    if (deferred) {
+        char ignored[8];
+        put_marker(vm, START_GATE_DEFERRED);
+        ask_agent(vm->state_dir, "files\n", 1, ignored, sizeof ignored);
+    }
+    fprintf(stderr, "Skein's start gate refuses VM %s: %s. ", vm->name,
+            answer != NULL ? answer : fallback);
+    if (deferred)
+        fputs("Skein will start the VM when it reaches the voters, if the VM still belongs to this "
+              "host. ",
+              stderr);
+    if (answer != NULL)
+        fputs("To see where the VM runs, run: skein ha status\n", stderr);
+    else
+        fprintf(stderr, "If you are certain that the VM runs on no other host, run as root: %s\n",
+                SHELL("skein-agent --override-start-gate %s", vm->uuid));
+    return 1;
+}
+
 static int prepare(struct gate_vm *vm)
 {
     char answer[ERR_MSG_MAX];
     bool incoming = is_incoming(vm);
     if (use_override(vm, vm->name) || use_override(vm, vm->uuid))
+        return 0;
+    if (!incoming && start_gate_is_booting(vm->state_dir) && is_in_file(vm, START_GATE_GUARDED))
+        return refuse(vm, incoming, NULL,
+                      "this host has just booted, and no lock on the VM's shared disks would stop "
+                      "a second copy");
+    bool at_boot = !incoming && is_guarded_after_boot(vm);
+    if (!at_boot && !has_high_availability(vm))
         return 0;
     /* A migration adds no writer, and another manager guards its own disks. */
     bool may_add_writer = !incoming && !vm->has_manager;
@@ -221,30 +279,13 @@ static int prepare(struct gate_vm *vm)
     bool listed = is_listed(vm);
     /* An incoming VM may be protected even if it is not in this host's list. */
     bool needs_grant = listed || (incoming && !vm->has_manager);
-    _cleanup_(freep) char *line = format_question(vm, incoming, listed);
-    bool answered =
-        ask_agent(vm->state_dir, line, choose_timeout_s(vm, needs_grant), answer, sizeof answer);
+    _cleanup_(freep) char *line = format_question(vm, incoming, listed, at_boot);
+    bool answered = ask_agent(vm->state_dir, line, choose_timeout_s(vm, needs_grant || at_boot),
+                              answer, sizeof answer);
     if (answered ? strcmp(answer, START_GATE_YES) == 0 : !needs_grant)
         return 0;
-    bool deferred = !incoming && start_gate_is_booting(vm->state_dir);
-    if (deferred) {
-        char ignored[8];
-        put_marker(vm, START_GATE_DEFERRED);
-        ask_agent(vm->state_dir, "files\n", 1, ignored, sizeof ignored);
-    }
-    fprintf(stderr, "Skein's start gate refuses VM %s: %s. ", vm->name,
-            answered ? answer
-                     : "the VM may be protected, and skein-agent is not responding on this host");
-    if (deferred)
-        fputs("Skein will start the VM when it reaches the voters, if the VM still belongs to this "
-              "host. ",
-              stderr);
-    if (answered)
-        fputs("To see where the VM runs, run: skein ha status\n", stderr);
-    else
-        fprintf(stderr, "If you are certain that the VM runs on no other host, run as root: %s\n",
-                SHELL("skein-agent --override-start-gate %s", vm->uuid));
-    return 1;
+    return refuse(vm, incoming, answered ? answer : NULL,
+                  "the VM may be protected, and skein-agent is not responding on this host");
 }
 
 /* Does what a real start needs, and refuses the VM in any case. */

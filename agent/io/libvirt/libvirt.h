@@ -180,9 +180,9 @@ enum libvirt_event {
     LIBVIRT_EVENT_TERMINATED, /* QEMU is exiting because of a signal, and not because of its guest
                                */
     LIBVIRT_EVENT_STARTED,    /* like SETTLED, for a new run */
-    LIBVIRT_EVENT_STOPS_FOR_POLICY, /* see vm/autostart.h */
-    LIBVIRT_EVENT_LEAVES,           /* a migration to another host has begun */
-    LIBVIRT_EVENT_SWITCHES_OVER,    /* that migration has paused the domain */
+    LIBVIRT_EVENT_STOPS_FOR_NOW, /* see vm/autostart.h */
+    LIBVIRT_EVENT_LEAVES,        /* a migration to another host has begun */
+    LIBVIRT_EVENT_SWITCHES_OVER, /* that migration has paused the domain */
 };
 
 /* Records an event for the next observation, from any thread. uuid NULL: events may have been lost.
@@ -224,12 +224,14 @@ int libvirt_transfer(struct hypervisor *hv, const struct hv_move *move, struct e
 int libvirt_tidy(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_resume(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_shutdown(struct hypervisor *hv, const struct hv_move *move, struct err *err);
+/* Restores <on_poweroff> of a running VM that has ignored a shutdown. `xml` is its live XML. */
+int libvirt_restore_poweroff_action(virDomainPtr dom, const char *xml, time_t now, struct err *err);
 int libvirt_suspend(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_start(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret);
 /* Returns ERR_DENIED if the definition gives access to the host (definition/xml_privileges.h). */
 int libvirt_reject_host_privileged_xml(virConnectPtr conn, const char *vm, const char *definition,
                                        struct err *err);
-int libvirt_gate(struct hypervisor *hv, const char *uuids, struct err *err);
+int libvirt_gate(struct hypervisor *hv, const struct hv_job *job, struct err *err);
 int libvirt_autostart(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_discard(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_disk(struct hypervisor *hv, enum hv_kind kind, const struct hv_move *move,

@@ -165,9 +165,16 @@ static int try_own_host(struct planned_starts *p, int v, struct err *err)
     return take_answer(p, v, answer);
 }
 
+static bool is_interrupted(const struct planned_starts *p, int v)
+{
+    return json_list_contains(p->in->interrupted, p->in->model->vms[v].uuid);
+}
+
 static bool may_change_host(const struct planned_starts *p, int v)
 {
     const struct model_vm *vm = &p->in->model->vms[v];
+    if (is_interrupted(p, v))
+        return false;
     bool has_room_in_plan = p->n_actions + 2 <= p->in->actions_max;
     return has_room_in_plan && vm->hold_until <= p->in->now && vm->keep_rule == MODEL_NONE;
 }
@@ -314,7 +321,8 @@ static void add_start(const struct planned_starts *p, int v)
     struct planner_action *start = vm_power_add_action(
         p->result,
         (struct planner_action){.type = PLAN_START, .vm = v, .from = to, .to = to, .step = step});
-    sandbox_text(start->reason, sizeof start->reason, "%s", p->in->reason);
+    sandbox_text(start->reason, sizeof start->reason, "%s",
+                 is_interrupted(p, v) ? "the VM was running when its host failed" : p->in->reason);
 }
 
 /* A boot takes minutes, so no step comes after it. */

@@ -24,6 +24,9 @@ struct vm_starts {
     int actions_max;    /* of the whole result */
     const char *reason; /* of each start */
     bool asks_to_copy;  /* the policy copies disks if storage.local is not set */
+    /* [UUID] of the VMs that a host failure has stopped, or NULL. No user has approved that they
+     * leave their hosts. */
+    const json_t *interrupted;
 };
 
 /* Adds the actions and refusals to a result that has at most one step. */

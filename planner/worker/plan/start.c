@@ -1,4 +1,4 @@
-/* start.c - the leader's own plan that starts the VMs that Skein has stopped. */
+/* start.c - the leader's own plan that starts the shut-off VMs that should run. */
 #include "planner/core/planner.h"
 #include "planner/worker/evaluate/vm_starts.h"
 #include "planner/worker/plan/planning_priv.h"
@@ -32,6 +32,7 @@ int planning_handle_start_request(const struct planning *p, json_t **ret, struct
                                .model = m,
                                .now = planning_get_time(p),
                                .vms = vms,
+                               .interrupted = p->request->interrupted,
                                .actions_max = VM_POWER_ACTIONS_MAX,
                                .reason = "Skein has shut the VM down, and starts it again"};
     const struct planner_problem no_moves = {

@@ -1,14 +1,16 @@
 #!/usr/bin/env bash
 # With high availability disabled, the leader loses power. The new leader names the dead host's VMs and prints their
-# definitions, and VMs that do not run after the host's return are a health finding until they are acknowledged.
+# definitions. When the host returns, it gets its VMs back, but starts no second copy of a VM that was taken over.
 #
 # needs: lab
-# duration: 60
+# duration: 80
 # covers: agent/core/ha/ agent/core/inventory/ agent/core/restart/ agent/core/fleet/remembered agent/core/leader/inventory
+# covers: agent/core/execution/boot_starts agent/io/hypervisor/start_gate agent/core/needs/stopped_vms
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"
 . "$(dirname "$0")/../lib/mesh.sh"
+. "$(dirname "$0")/../lib/witness.sh"
 
 agents_of_own 3
 dead=$(planner_seen_by hv1)
@@ -29,6 +31,14 @@ for vm in db1 db2 old1; do
     lab guest add "$vm" --host "$dead" --memory 64
 done
 
+# No lock guards the disks of these two.
+for vm in shop auto1; do
+    lab guest add "$vm" --host "$dead" --memory 32 --witness --disk network
+    virsh_on "$dead" autostart "$vm"
+done
+check "the guests have booted" wait_until 30 booted 1 shop auto1
+virsh_on "$dead" destroy auto1
+
 records_changes() {
     wait_until 10 availability_is old1 running
     virsh_on "$dead" destroy old1
@@ -48,15 +58,16 @@ has_no_password() {
 }
 check "the stored definition has no console password" has_no_password
 
+check "the VM with autostart is recorded as stopped" wait_until 10 availability_is auto1 stopped
 lab kill "$dead" power --silent
 
 names_vms() {
-    wait_until 10 finding_says SKEIN_HOST_SILENT "it was running 2 VMs: db[12], db[12]"
+    wait_until 10 finding_says SKEIN_HOST_SILENT "it was running 3 VMs: .*db[12].*db[12]"
     wait_until 10 planner_other_than "$dead" "$alive"
     skein_on "$alive" vm list >"$WORK/vms"
     grep -E "^db1 +$dead +unknown" "$WORK/vms"
     grep -E "^old1 +$dead +stopped" "$WORK/vms"
-    prints "$dead: 2 VMs" skein_on "$alive" drain --dry-run "$dead"
+    prints "$dead: 3 VMs" skein_on "$alive" drain --dry-run "$dead"
     prints db1 skein_on "$alive" policy explain db1
     definition_has db2 "<name>db2</name>"
 }
@@ -68,20 +79,36 @@ refuses_confirmation() {
 }
 check "a confirmation is refused while high availability is disabled" refuses_confirmation
 
+skein_on "$alive" ha definition shop >"$WORK/shop.xml"
+virsh_on "$alive" define "$WORK/shop.xml"
+virsh_on "$alive" start shop
 lab start "$dead" power
 
-reports_down_vms() {
-    wait_until 20 finding_says SKEIN_VMS_DOWN "^2 VMs that ran on $dead are down: db1, db2$"
+gets_vms_back() {
+    wait_until 40 availability_is db1 running
+    wait_until 10 availability_is db2 running
+    guest_is db1 "$dead"
     availability_is old1 stopped
+    wait_until 10 no_finding SKEIN_VMS_DOWN
+}
+check "the interrupted VMs run again, although they have no autostart" gets_vms_back
+check "autostart starts a VM that runs nowhere else" wait_until 10 booted 2 auto1
+check "but not the VM that was taken over" booted 2 shop
+check "nor does a later start by libvirt-guests" prints "may be running on $alive" fails virsh_on "$dead" start shop
+
+reports_down_vms() {
+    # shellcheck disable=SC2016 # the host's shell
+    lab exec "$dead" sh -c 'kill -KILL $(cat /run/libvirt/qemu/db1.pid) $(cat /run/libvirt/qemu/db2.pid)'
+    wait_until 20 finding_says SKEIN_VMS_DOWN "^2 VMs that ran on $dead are down: db1, db2; 2 crashed$"
     virsh_on "$dead" start db2
-    wait_until 5 finding_says SKEIN_VMS_DOWN "^1 VM that ran on $dead is down: db1$"
+    wait_until 5 finding_says SKEIN_VMS_DOWN "^1 VM that ran on $dead is down: db1;"
     # shellcheck disable=SC2046
-    skein_on "$alive" ha acknowledge $(as operator) --host "$dead"
+    skein_on "$alive" ha acknowledge $(as operator) db1
     wait_until 5 no_finding SKEIN_VMS_DOWN
     availability_is db1 stopped
     availability_is db2 running
 }
-check "VMs that stay down after the reboot are reported until they are started or acknowledged" reports_down_vms
+check "VMs that have crashed are reported until they are started or acknowledged" reports_down_vms
 
 forgets_undefined() {
     virsh_on "$dead" undefine old1

@@ -35,7 +35,7 @@ lab exec hv2 sh -c 'mkdir -p /etc/libvirt/hooks && printf "#!/bin/sh\necho \$1 \
 wait_until 10 guests_seen 5 hv1
 open_pages ha/74-restart.sh how-to/high-availability.md how-to/failed-host.md
 
-check "without high availability there is no hook" fails has_hook hv1
+check "without high availability, a host without unlocked disks has no hook" fails has_hook hv2
 check "a priority is set" step "virsh metadata"
 check "high availability is enabled" step "skein ha enable"
 check "VMs on shared storage become protected" wait_until 10 are_protected web1 db1 app1 off1
@@ -149,7 +149,8 @@ check "another manager's VM arrives" migrate_by_virsh new1 hv2 hv3
 lab agent start hv3
 
 check "high availability is disabled" step "skein ha disable"
-check "the hook is gone" wait_until 10 eval '! has_hook hv1 && ! has_hook hv2 && ! has_hook hv3'
+protects_vms() { lab exec "$1" test -e /var/lib/skein/start-gate/protected; }
+check "the gate protects no VM any more" wait_until 10 eval '! protects_vms hv1 && ! protects_vms hv2 && ! protects_vms hv3'
 check "the operator's own hook remains" lab exec hv2 test -x /etc/libvirt/hooks/qemu
 check "every block of the guides has run" all_steps_run
 check "no VM ever ran twice" never_ran_twice web1 db1 app1 off1

@@ -180,7 +180,8 @@ fail_its_host() {
     elif record_has .protected; then
         wait_until 20 runs_once
     else
-        virsh_on "$(hosts_listing --all --persistent | sed -n 1p)" start "$uuid"
+        # Skein starts the VM itself if the failed host has its definition.
+        virsh_on "$(hosts_listing --all --persistent | sed -n 1p)" start "$uuid" || wait_until 20 runs_once
     fi
 }
 

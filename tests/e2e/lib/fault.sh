@@ -142,6 +142,9 @@ rows_of() {
     lab guest list | awk -v g="$1" '$1 == g { host = $2; sub(/^[^ ]+ +[^ ]+ +/, ""); sub(/ +$/, ""); print host, $0 }'
 }
 
+# start_again HOST GUEST: starts a guest that is shut off. After a power loss, Skein may be faster.
+start_again() { virsh_on "$1" start "$2" >/dev/null || wait_until 20 guest_is "$2" "$1"; }
+
 # ---- facts for the checker of invariants (tests/README.md)
 
 # domain_facts GUEST UUID HOST...: where libvirt of each of these hosts has it

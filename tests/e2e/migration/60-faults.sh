@@ -197,15 +197,17 @@ one_move() { # NUMBER STATE FAULT
     action=$(skein_on "$third" plan show "$plan" -o json | jq -r '.results[-1] | "\(.state): \(.message // "")"')
     lab link "$from" up
     lab link "$to" up
+    # A guest that has lost its host starts again, and must not be judged in the middle of that.
+    [[ $fault != *power* ]] || wait_until 20 eval 'rows_of "$guest" | has running' || :
     wait_until 20 eval 'judge_guest "$fault" && [ "$verdict" = well ]' || :
     judge_guest "$fault"
     tell_facts "$fault"
     echo "$n $state $fault $verdict $where $(intended "$fault" && echo yes || echo no) $took $met" >>"$RESULTS"
     note "move $n: $from -> $to, $fault at $state (met: $met): $verdict on $where after $took ms; ${action}"
     [[ $verdict != well || $action != NEEDS_OPERATOR*"has not released the VM"* ]] || restart_hung_guest
-    [ "$(rows_of settler)" = "hv3 running" ] || virsh_on hv3 start settler >/dev/null
+    [ "$(rows_of settler)" = "hv3 running" ] || start_again hv3 settler
     if [ "$verdict" = well ] && ! guest_is "$guest" "$where"; then
-        virsh_on "$where" start "$guest" >/dev/null
+        start_again "$where" "$guest"
         echo "{\"fact\": \"operator\", \"vm\": \"$uuid\"}" >>"$WORK/facts"
     fi
 }

@@ -142,6 +142,10 @@ problems() {
 lost() {
     [[ $1 == post* && ${#hit[@]} -gt 0 ]] && outcomes | has " $1 migrate .* NEEDS_OPERATOR .*\[..*\]"
 }
+# starts_by_skein GUEST: how often Skein has started it again after its host lost power
+starts_by_skein() {
+    skein_on "$asked" history "$1" --limit 1000 -o json | jq '[.records[] | select(.event == "start" and .state == "SUCCEEDED")] | length'
+}
 ready() { # sets asked to a host that knows who plans
     for asked in "${hosts[@]}"; do ! has_planner "$asked" 2>/dev/null || return 0; done
     return 1
@@ -154,7 +158,7 @@ all_alive() {
         host=$(where_is "$guest")
         ! lost "$guest" && grep -q "^$guest|$host|running" "$WORK/look" || continue
         lab guest counter "$guest" -o json | tee "$WORK/beat" |
-            jq -e ".starts == ${starts[$guest]} and .overlaps == 0 and .silent_ms < 5000" >/dev/null ||
+            jq -e ".starts == ${starts[$guest]} + $(starts_by_skein "$guest") and .overlaps == 0 and .silent_ms < 5000" >/dev/null ||
             { bad=1 && echo "$guest on $host, started ${starts[$guest]} times: $(cat "$WORK/beat")"; }
         [[ $guest != disk* ]] || [ "$(lab exec "$host" sh -c "sha256sum <$IMAGES/$guest.raw")" = "${sums[$guest]}" ] ||
             { bad=1 && echo "the disk of $guest on $host is not what it was"; }
@@ -256,8 +260,11 @@ put_right() {
         fi
         IFS='|' read -r _ at state _ < <(grep "^$guest|" "$WORK/look")
         if [[ $guest != off1 && $state == shut* ]]; then
-            virsh_on "$at" start "$guest" >/dev/null
-            starts[$guest]=$((starts[$guest] + 1))
+            if virsh_on "$at" start "$guest" >/dev/null; then
+                starts[$guest]=$((starts[$guest] + 1))
+            else
+                wait_until 20 guest_is "$guest" "$at" # Skein was faster
+            fi
         fi
         for host in "${hosts[@]}"; do
             [[ $guest != disk* || $host == "$at" ]] || lab exec "$host" rm -f "$IMAGES/$guest.raw"

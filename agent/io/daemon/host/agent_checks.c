@@ -42,6 +42,7 @@ struct agent_checks {
     msec changed_at;         /* mono; of agent_checks_again */
     msec crl_expires_at;     /* 0: not soon */
     msec noted_consent;      /* time of the last HA command that skein-hostd accepted; 0: none */
+    size_t n_hosts;          /* in the view, when the hosts' names were last stored */
     json_t *users;           /* the name to [not before, not after] of the newest certificate */
     json_t *behind;          /* what lags on which host, and since when (mono) */
     struct prometheus *prometheus;
@@ -309,6 +310,11 @@ static void on_timer(uv_timer_t *timer)
     msec since_change = clock_since_power() - a->checks->changed_at;
     if (a->checks->changed_at != 0 && since_change >= REVOKED_LISTED_MS && since_change < LAG_MS)
         agent_keep_hosts(a);
+    /* After a recovery, this agent may be the only one that remembers a new host. */
+    size_t n_hosts = view_count(node_view(a->node));
+    if (n_hosts > a->checks->n_hosts)
+        agent_keep_hosts(a);
+    a->checks->n_hosts = n_hosts;
     if (a->council == NULL || llabs(wall - a->checks->voucher_checked_at) < FILES_MS)
         return;
     a->checks->voucher_checked_at = wall;

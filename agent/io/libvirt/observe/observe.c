@@ -15,8 +15,8 @@
 
 #define SHORT_WAIT_MS 300 /* enough for a healthy libvirt, so granted even after the deadline */
 #define SURVEY_TIMEOUT_MS 86400000 /* a survey needs complete results, and has its own timeout */
-#define POLICY_STOP_MS (25 * (msec)60000) /* as long as the leader waits for the shutdown */
-#define TERMINATED_MAX 4096               /* more than a host runs */
+#define SKEIN_STOP_MS (25 * (msec)60000) /* as long as the leader waits for the shutdown */
+#define TERMINATED_MAX 4096              /* more than a host runs */
 #define EVENTS_MAX 8192
 
 struct observer *observer_new(struct libvirt *lv)
@@ -90,8 +90,8 @@ static void apply_event(struct observer *o, const struct domain_event *event)
     if (k == NULL)
         return;
     k->need = DESCRIBE_CHANGED;
-    if (event->kind == LIBVIRT_EVENT_STOPS_FOR_POLICY)
-        k->policy_stop_until = clock_mono() + POLICY_STOP_MS;
+    if (event->kind == LIBVIRT_EVENT_STOPS_FOR_NOW)
+        k->skein_stop_until = clock_mono() + SKEIN_STOP_MS;
     if (event->kind == LIBVIRT_EVENT_LEAVES)
         k->is_leaving = true;
     /* While its QEMU exits, the domain cannot be listed. It must not seem to run on both hosts. */

@@ -41,7 +41,7 @@ struct domain_work {
     bool is_running, is_leaving;
     bool runs_undisturbed; /* the domain is running, and is not being migrated */
     bool may_measure_dirty_rate;
-    bool is_stopped_by_policy;
+    bool is_stopped_by_skein;
 
     struct hv_seen seen;
     struct description description;
@@ -51,13 +51,15 @@ struct domain_work {
 /* ---- in the query's thread ---- */
 
 /* A failure leaves the description valid, and the next description tries again. */
-static void follow_autostart(virDomainPtr dom, const char *xml, const struct domain_work *w)
+static void follow_shutdown(virDomainPtr dom, const char *xml, const struct domain_work *w)
 {
     struct err err = {0};
-    if (w->is_stopped_by_policy)
+    if (w->is_stopped_by_skein)
         autostart_suspend(dom, &err);
     else if (w->is_running)
         autostart_resume(dom, xml, &err);
+    if (w->runs_undisturbed && err.code == ERR_OK)
+        libvirt_restore_poweroff_action(dom, xml, time(NULL), &err);
     if (err.code != ERR_OK)
         log_warn("%s", err.msg);
 }
@@ -82,7 +84,7 @@ static int describe(const struct libvirt_call *call, virDomainPtr dom, struct do
     if (xml->vm->manager != NULL)
         return 0;
     if (!pools->far) {
-        follow_autostart(dom, text, w);
+        follow_shutdown(dom, text, w);
         if (xml->active)
             backup_record_overlays(dom, text);
         libvirt_digest_definition(dom, text, xml->vm);
@@ -260,7 +262,7 @@ static void ask(struct observer *o, struct known_domain *k, enum domain_query ki
     w->measured = k->measured;
     w->is_running = k->state == VIR_DOMAIN_RUNNING;
     w->is_leaving = k->is_leaving;
-    w->is_stopped_by_policy = k->state == VIR_DOMAIN_SHUTOFF && clock_mono() < k->policy_stop_until;
+    w->is_stopped_by_skein = k->state == VIR_DOMAIN_SHUTOFF && clock_mono() < k->skein_stop_until;
     w->runs_undisturbed = w->is_running && !w->is_leaving;
     w->may_measure_dirty_rate =
         w->runs_undisturbed && k->description.may_sample_pages && has_dirty_rate_turn(o, k);

@@ -197,7 +197,7 @@ static void end_run(struct observer *o, struct known_domain *k)
     memcpy(gone.uuid, k->uuid, sizeof gone.uuid);
     memcpy(gone.warned, k->warned, sizeof gone.warned);
     if (k->state != VIR_DOMAIN_SHUTOFF)
-        gone.policy_stop_until = k->policy_stop_until;
+        gone.skein_stop_until = k->skein_stop_until;
     observer_note_ports(o, k);
     query_close(&k->query);
     domain_xml_done(&k->description.xml);

@@ -73,8 +73,8 @@ struct known_domain {
     bool autostart;
     bool was_running; /* on this host, so it cannot be incoming any more */
     bool is_incoming, is_leaving, is_unresponsive;
-    msec policy_stop_until; /* monotonic: a shutdown before then follows a policy's request */
-    bool run_noted;         /* see host/last_run.h */
+    msec skein_stop_until; /* monotonic: a shutdown before then follows a policy's request */
+    bool run_noted;        /* see host/last_run.h */
 
     struct description description;
     enum describe_need need;

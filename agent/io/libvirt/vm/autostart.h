@@ -1,4 +1,4 @@
-/* autostart.h - keeps libvirt from starting a VM with its host while a policy has stopped the VM.
+/* autostart.h - keeps libvirt from starting a VM with its host while Skein keeps the VM off.
  *
  * The VM's autostart flag is cleared, and its metadata records that. The record travels with the
  * definition, so the flag returns on whichever host runs the VM next, whoever starts it. */

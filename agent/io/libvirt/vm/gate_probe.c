@@ -15,24 +15,27 @@
 /* libvirt may still be loading a new hook, so the first failures are retried at once. */
 #define FAILURES_TOLERATED 1
 #define RETRY_MS 30000
+#define FOR_BOOTS " for boots" /* marks a probe that the gate may have passed without running */
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
 static struct {
     unsigned failures; /* in a row */
     msec failed_at;    /* monotonic */
+    bool protects_vms;
     struct err why;
 } last;
 
 /* Identifies all that the proof depends on. Policies are loaded from the two directories. */
-static char *describe_circumstances(void)
+static char *describe_circumstances(bool protects_vms)
 {
     static const char *const paths[] = {START_GATE_HOOK,     "/bin/sh",
                                         "/usr/bin/env",      "/proc/self/exe",
                                         "/run/libvirtd.pid", "/run/virtqemud.pid",
                                         "/etc/apparmor.d",   "/etc/selinux/targeted/policy"};
     struct buf text = {0};
-    buf_addf(&text, "%lld", (long long)(clock_wall() / PROOF_LIFETIME_MS));
+    buf_addf(&text, "%lld%s", (long long)(clock_wall() / PROOF_LIFETIME_MS),
+             protects_vms ? "" : FOR_BOOTS);
     for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
         struct stat st = {0};
         stat(paths[i], &st);
@@ -57,7 +60,7 @@ static void request_start(virConnectPtr conn, const char *type)
         virDomainDestroy(dom);
 }
 
-static int probe(struct libvirt *lv, struct err *err)
+static int probe(struct libvirt *lv, bool protects_vms, struct err *err)
 {
     static const char *const types[] = {"qemu", "kvm"}; /* a build of QEMU may lack one of them */
     _cleanup_call_ struct libvirt_call call = {0};
@@ -83,6 +86,8 @@ static int probe(struct libvirt *lv, struct err *err)
                        "libvirt cannot run the start gate (%.100s); check the audit log for a "
                        "denial by AppArmor or SELinux",
                        status != NULL ? status : message);
+    if (!protects_vms)
+        return 0;
     return err_set(err, ERR_INCOMPATIBLE,
                    "libvirt does not run the start gate; restart libvirt, and check the audit log "
                    "for a denial (%.100s)",
@@ -101,52 +106,65 @@ static bool is_backing_off(struct err *err)
 }
 
 /* `why` is NULL after a success. Returns the number of failures in a row. */
-static unsigned note_result(const struct err *why)
+static unsigned note_result(const struct err *why, bool protects_vms)
 {
     pthread_mutex_lock(&lock);
     unsigned failures = last.failures = why != NULL ? last.failures + 1 : 0;
     last.failed_at = clock_mono();
+    last.protects_vms = protects_vms;
     if (why != NULL)
         last.why = *why;
     pthread_mutex_unlock(&lock);
     return failures;
 }
 
-int gate_probe_verify(struct libvirt *lv, struct err *err)
+int gate_probe_check_not_denied(struct err *err)
+{
+    pthread_mutex_lock(&lock);
+    bool has_failed = last.failures > FAILURES_TOLERATED && !last.protects_vms;
+    bool is_denied = has_failed && clock_mono() - last.failed_at < PROOF_LIFETIME_MS;
+    if (is_denied)
+        *err = last.why;
+    pthread_mutex_unlock(&lock);
+    return is_denied ? -ERR_INCOMPATIBLE : 0;
+}
+
+int gate_probe_verify(struct libvirt *lv, bool protects_vms, struct err *err)
 {
     _cleanup_(freep) char *path = start_gate_path(lv->state_dir, "", "proven");
-    _cleanup_(freep) char *now = describe_circumstances(), *proven = NULL;
+    _cleanup_(freep) char *now = describe_circumstances(protects_vms), *proven = NULL;
     bool was_proven = file_read(path, 4096, &proven, NULL, NULL) == 0;
     struct err why = {0};
     if (was_proven && strcmp(proven, now) == 0)
         return 0;
     if (is_backing_off(err))
         return -(int)err->code;
-    if (probe(lv, &why) == 0) {
-        note_result(NULL);
+    if (probe(lv, protects_vms, &why) == 0) {
+        note_result(NULL, protects_vms);
         return file_write(path, now, strlen(now), FILE_KEY_MODE, FILE_ANY_GROUP, err);
     }
-    if (why.code == ERR_INCOMPATIBLE && note_result(&why) > FAILURES_TOLERATED) {
+    if (why.code == ERR_INCOMPATIBLE && note_result(&why, protects_vms) > FAILURES_TOLERATED) {
         unlink(path);
         *err = why;
         return -(int)err->code;
     }
-    /* An earlier proof holds until libvirt shows the opposite. */
-    return was_proven ? 0 : err_set(err, ERR_UNAVAILABLE, "%s", why.msg);
+    /* An earlier proof holds until libvirt shows the opposite. A gate for boots has none. */
+    bool holds = was_proven && protects_vms && strstr(proven, FOR_BOOTS) == NULL;
+    return holds ? 0 : err_set(err, ERR_UNAVAILABLE, "%s", why.msg);
 }
 
 void gate_probe_forget(const struct libvirt *lv)
 {
     _cleanup_(freep) char *path = start_gate_path(lv->state_dir, "", "proven");
     unlink(path);
-    note_result(NULL);
+    note_result(NULL, false);
 }
 
 char *gate_probe_describe_failure(void)
 {
     pthread_mutex_lock(&lock);
-    char *text =
-        last.failures > FAILURES_TOLERATED ? text_label(last.why.msg, CODEC_NAME_MAX) : NULL;
+    bool has_failed = last.failures > FAILURES_TOLERATED && last.protects_vms;
+    char *text = has_failed ? text_label(last.why.msg, CODEC_NAME_MAX) : NULL;
     pthread_mutex_unlock(&lock);
     return text;
 }

@@ -9,13 +9,17 @@
 #include "agent/io/libvirt/libvirt.h"
 
 /* Probes the installed gate, unless nothing has changed since a recent success. Returns
- * ERR_INCOMPATIBLE if libvirt cannot run the gate, and another error if that is not known yet. */
-int gate_probe_verify(struct libvirt *lv, struct err *err);
+ * ERR_INCOMPATIBLE if libvirt cannot run the gate, and another error if that is not known yet.
+ * Unless `protects_vms` is set, the gate is only for the next boot, and need not be loaded yet. */
+int gate_probe_verify(struct libvirt *lv, bool protects_vms, struct err *err);
+
+/* Returns ERR_INCOMPATIBLE for some hours after libvirt has failed to run a gate for boots. */
+int gate_probe_check_not_denied(struct err *err);
 
 /* Discards the result, because the gate has been removed. */
 void gate_probe_forget(const struct libvirt *lv);
 
-/* Returns why the gate does not work, or NULL. The caller frees the text. */
+/* Returns why the gate of protected VMs does not work, or NULL. The caller frees the text. */
 char *gate_probe_describe_failure(void);
 
 #endif

@@ -214,26 +214,46 @@ static int forget(const struct libvirt *lv, virConnectPtr conn, const struct hv_
     return 0;
 }
 
-static int store_gate(struct libvirt *lv, const char *uuids, struct err *err)
+/* No VM's protection depends on this gate, so it is removed if it would keep VMs from starting. It
+ * is not needed before the next boot, which saves a reload of libvirt. */
+static int install_gate_for_boots(struct libvirt *lv, struct err *err)
 {
-    /* An installed gate stays and needs a current list, because VMs may already depend on it. */
-    bool installs = uuids != NULL && !file_exists(START_GATE_HOOK);
-    if (installs && host_security_check_hooks("", err) < 0)
-        return -(int)err->code;
-    if (start_gate_store(lv->state_dir, uuids, err) < 0)
-        return -(int)err->code;
-    if (uuids != NULL)
-        return gate_probe_verify(lv, err);
-    gate_probe_forget(lv);
-    return 0;
+    int rc = gate_probe_check_not_denied(err);
+    if (rc == 0)
+        rc = host_security_check_hooks("", err);
+    if (rc == 0)
+        rc = start_gate_install(lv->state_dir, false, err);
+    if (rc == 0)
+        rc = gate_probe_verify(lv, false, err);
+    if (rc == -ERR_INCOMPATIBLE)
+        start_gate_uninstall(&(struct err){0});
+    return rc;
 }
 
-int libvirt_gate(struct hypervisor *hv, const char *uuids, struct err *err)
+static int store_gate(struct libvirt *lv, const struct hv_job *job, struct err *err)
+{
+    if (start_gate_store(lv->state_dir, job->definition, job->boot_guarded, err) < 0)
+        return -(int)err->code;
+    if (!start_gate_is_needed(lv->state_dir)) {
+        gate_probe_forget(lv);
+        return 0;
+    }
+    if (job->definition == NULL)
+        return install_gate_for_boots(lv, err);
+    /* An installed gate stays, because VMs may already depend on it. */
+    if (!file_exists(START_GATE_HOOK) && host_security_check_hooks("", err) < 0)
+        return -(int)err->code;
+    if (start_gate_install(lv->state_dir, true, err) < 0)
+        return -(int)err->code;
+    return gate_probe_verify(lv, true, err);
+}
+
+int libvirt_gate(struct hypervisor *hv, const struct hv_job *job, struct err *err)
 {
     struct libvirt *lv = (struct libvirt *)hv;
     if (libvirt_is_local(lv) && strstr(lv->uri, "/system") != NULL && lv->state_dir != NULL)
-        return store_gate(lv, uuids, err);
-    return uuids == NULL
+        return store_gate(lv, job, err);
+    return job->definition == NULL
                ? 0
                : err_set(err, ERR_UNSUPPORTED,
                          "the start gate needs qemu:///system, but the agent uses %s", lv->uri);

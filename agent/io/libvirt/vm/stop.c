@@ -1,5 +1,6 @@
 /* stop.c - a VM stops where it is: asked to shut down, or saved to disk. */
 #include <libvirt/libvirt-qemu.h>
+#include <time.h>
 
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/storage/open_images.h"
@@ -7,6 +8,9 @@
 
 #define GUEST_AGENT_TIMEOUT_S                                                                      \
     1 /* the shortest timeout with which libvirt is sure to send a command */
+#define POWEROFF_KEY "skein-poweroff"
+#define POWEROFF_URI "https://skein.dev/changed-poweroff/1"
+#define POWEROFF_CHANGE_S (25 * 60) /* as long as the leader waits for the shutdown */
 
 /* A guest agent does not reply to guest-shutdown, so virDomainShutdown() blocks until the guest is
  * off, for up to 60 s. This function sends the command with a short timeout instead. Its outcome is
@@ -25,17 +29,42 @@ static int request_shutdown(virDomainPtr dom)
     return virDomainShutdown(dom); /* not every driver has the flag */
 }
 
-/* With <on_poweroff>restart</on_poweroff>, libvirt turns a shutdown into a reboot. The change lasts
- * until the VM is off, and does not touch its definition. */
+static int set_poweroff_action(virDomainPtr dom, unsigned action)
+{
+    return virDomainSetLifecycleAction(dom, VIR_DOMAIN_LIFECYCLE_POWEROFF, action,
+                                       VIR_DOMAIN_AFFECT_LIVE);
+}
+
+/* With <on_poweroff>restart</on_poweroff>, libvirt turns a shutdown into a reboot. The change does
+ * not touch the definition, and the running VM's metadata says when it ends. */
 static int prevent_restart(virDomainPtr dom)
 {
-    if (virDomainSetLifecycleAction(dom, VIR_DOMAIN_LIFECYCLE_POWEROFF,
-                                    VIR_DOMAIN_LIFECYCLE_ACTION_DESTROY,
-                                    VIR_DOMAIN_AFFECT_LIVE) == 0)
+    _cleanup_(freep) char *xml = virDomainGetXMLDesc(dom, 0);
+    if (xml != NULL && strstr(xml, "<on_poweroff>restart</on_poweroff>") == NULL)
+        return 0;
+    _cleanup_(freep) char *record =
+        xasprintf("<changed until='%lld'/>", (long long)time(NULL) + POWEROFF_CHANGE_S);
+    if (xml != NULL &&
+        virDomainSetMetadata(dom, VIR_DOMAIN_METADATA_ELEMENT, record, POWEROFF_KEY, POWEROFF_URI,
+                             VIR_DOMAIN_AFFECT_LIVE) == 0 &&
+        set_poweroff_action(dom, VIR_DOMAIN_LIFECYCLE_ACTION_DESTROY) == 0)
         return 0;
     /* The driver lacks the call, or the guest is no longer running. */
     int code = virGetLastErrorCode();
     return code == VIR_ERR_NO_SUPPORT || code == VIR_ERR_OPERATION_INVALID ? 0 : -1;
+}
+
+int libvirt_restore_poweroff_action(virDomainPtr dom, const char *xml, time_t now, struct err *err)
+{
+    const char *record = strstr(xml, "<" POWEROFF_KEY ":changed ");
+    const char *until = record != NULL ? strstr(record, "until=") : NULL;
+    if (until == NULL || now < strtoll(until + strlen("until='"), NULL, 10))
+        return 0;
+    if (set_poweroff_action(dom, VIR_DOMAIN_LIFECYCLE_ACTION_RESTART) < 0 ||
+        virDomainSetMetadata(dom, VIR_DOMAIN_METADATA_ELEMENT, NULL, NULL, POWEROFF_URI,
+                             VIR_DOMAIN_AFFECT_LIVE) < 0)
+        return libvirt_error(err, "cannot restore on_poweroff of VM %s", virDomainGetName(dom));
+    return 0;
 }
 
 /* Shuts down or saves a VM, which must be running and persistent. */
@@ -70,7 +99,7 @@ int libvirt_shutdown(struct hypervisor *hv, const struct hv_move *move, struct e
     if (stop(hv, move->uuid, false, err) < 0)
         return -(int)err->code;
     if (move->autostart) {
-        libvirt_note_event((struct libvirt *)hv, move->uuid, LIBVIRT_EVENT_STOPS_FOR_POLICY);
+        libvirt_note_event((struct libvirt *)hv, move->uuid, LIBVIRT_EVENT_STOPS_FOR_NOW);
         libvirt_request_observation((struct libvirt *)hv);
     }
     return 0;

@@ -395,6 +395,32 @@ static void commands_allow_only_what_they_name(void **state _unused_)
     refused(RUN(.kind = HV_START), ERR_DENIED, "nor a signed command");
 }
 
+static void observe_vm1(Skein__VmState state)
+{
+    Skein__VmDetail vm = {.uuid = (char *)VM1, .has_state = true, .state = state};
+    const Skein__HostDetail seen = {.vms = (Skein__VmDetail *[]){&vm}, .n_vms = 1};
+    ledger_note_running_vms(host.ledger, &seen, host.guard.boot);
+}
+
+static int start_without_approval(void)
+{
+    policy = "";
+    return RUN(.kind = HV_START, .action = plan("start", ACTION("start", "\"to\":\"hv1\""), NULL));
+}
+
+static void only_a_vm_that_a_reboot_has_stopped_starts_without_approval(void **state _unused_)
+{
+    observe_vm1(SKEIN__VM_STATE__VM_RUNNING);
+    refused(start_without_approval(), ERR_DENIED, "needs an approval");
+    observe_vm1(SKEIN__VM_STATE__VM_STOPPED);
+    host.guard.boot++;
+    refused(start_without_approval(), ERR_DENIED, "needs an approval");
+    observe_vm1(SKEIN__VM_STATE__VM_RUNNING);
+    host.guard.boot++;
+    observe_vm1(SKEIN__VM_STATE__VM_STOPPED);
+    assert_ok(start_without_approval(), &err);
+}
+
 static void malformed_jobs_are_refused(void **state _unused_)
 {
     refused(RUN(.kind = HV_KINDS), ERR_INVALID, "no operation");
@@ -450,9 +476,9 @@ static void plain_text_goes_only_to_a_proven_address(void **state _unused_)
     assert_false(may_send(PLAIN, "192.0.2.9", "sealed 192.0.2.2"));
 }
 
-static void only_the_last_sealed_address_needs_no_new_seal(void **state _unused_)
+static void a_host_that_has_sealed_its_address_is_held_to_it(void **state _unused_)
 {
-    assert_false(may_send(LEAVES, "192.0.2.9", NULL));
+    assert_true(may_send(LEAVES, "192.0.2.9", NULL));
     assert_true(may_send(LEAVES, "192.0.2.2", "sealed 192.0.2.2"));
     assert_false(may_send(LEAVES, "192.0.2.9", NULL));
     assert_true(may_send(LEAVES, "192.0.2.2", NULL));
@@ -592,6 +618,7 @@ int main(void)
         TEST(a_disk_move_deletes_only_its_own_files),
         TEST(a_standing_order_stops_no_vm_and_stays_revoked),
         TEST(only_a_recent_shutdown_is_repeated),
+        TEST(only_a_vm_that_a_reboot_has_stopped_starts_without_approval),
         TEST(a_shipped_policy_cannot_pose_as_a_drain),
         TEST(a_standing_order_keeps_its_hourly_limit),
         TEST(a_restart_without_a_seal_is_not_privileged),
@@ -603,7 +630,7 @@ int main(void)
         TEST(malformed_jobs_are_refused),
         TEST(plain_text_needs_an_exception_for_the_vm),
         TEST(plain_text_goes_only_to_a_proven_address),
-        TEST(only_the_last_sealed_address_needs_no_new_seal),
+        TEST(a_host_that_has_sealed_its_address_is_held_to_it),
         TEST(the_agent_tunes_a_migration_within_its_plan),
         TEST(the_firewall_opens_only_for_an_arriving_vm),
         TEST(only_an_admin_removes_the_start_gate),

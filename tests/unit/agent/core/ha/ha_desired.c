@@ -3,6 +3,7 @@
 
 #include "agent/core/ha/actions.h"
 #include "agent/core/ha/failures.h"
+#include "agent/core/ha/single_copy.h"
 #include "agent/core/ha/whole.h"
 
 #define DEV "00000001-0000-4000-8000-000000000000"
@@ -209,6 +210,40 @@ static void a_vm_that_does_not_start_with_the_cluster_is_down(void **arg)
     expect(f, DESIRED(RUNNING), true, "hv1");
 }
 
+static int check_boot_start(struct fixture *f, const char *host)
+{
+    struct err err;
+    Skein__VmClaim claim = {.uuid = (char *)DEV, .kind = HA_CLAIM(START), .at_boot = true};
+    const Skein__HostStatement m = {.claims = (Skein__VmClaim *[]){&claim}, .n_claims = 1};
+    return single_copy_check_claims(f->ha, host, &m, &err);
+}
+
+static void an_interrupted_vm_awaits_its_own_host(void **arg)
+{
+    struct fixture *f = *arg;
+    f->boot++;
+    report(f, "hv1", HA_PRESENCE(STOPPED));
+    assert_true(desired_awaits_own_host(dev(f)));
+    assert_int_equal(check_boot_start(f, "hv1"), 0);
+    ha_count_failed_start(f->ha, DEV, "the pool is missing", f->now);
+    assert_int_equal(dev(f)->desired->failed_starts, 1);
+    report(f, "hv1", HA_PRESENCE(RUNS));
+    assert_int_equal(dev(f)->desired->failed_starts, 0);
+    report(f, "hv1", HA_PRESENCE(CRASHED));
+    assert_false(desired_awaits_own_host(dev(f)));
+}
+
+static void a_returning_host_starts_no_vm_that_was_taken_over(void **arg)
+{
+    struct fixture *f = *arg;
+    report(f, "hv2", HA_PRESENCE(RUNS));
+    assert_int_equal(check_boot_start(f, "hv1"), -ERR_CONFLICT);
+    report(f, "hv2", HA_PRESENCE(STOPPED));
+    f->boot++;
+    report(f, "hv1", HA_PRESENCE(STOPPED));
+    assert_false(desired_awaits_own_host(dev(f)));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -223,6 +258,8 @@ int main(void)
         TEST(a_guest_that_ignores_the_request_is_released),
         TEST(a_failed_start_changes_no_wish),
         TEST(a_vm_that_does_not_start_with_the_cluster_is_down),
+        TEST(an_interrupted_vm_awaits_its_own_host),
+        TEST(a_returning_host_starts_no_vm_that_was_taken_over),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

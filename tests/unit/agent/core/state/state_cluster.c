@@ -2,6 +2,7 @@
 #include "tests/unit/agent/core/state/state_fixture.h"
 
 #include "agent/core/api/timeline.h"
+#include "agent/core/ha/whole.h"
 #include "agent/core/orders/cluster_command.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/alarms.h"
@@ -13,6 +14,7 @@
 #include "agent/core/state/state_priv.h"
 #include "agent/core/state/timeline.h"
 #include "proto/json_read.h"
+#include "tests/lib/cluster_version.h"
 
 #define RULE                                                                                       \
     "{'type':'rule-add', 'rule':{'name':'apart', 'type':'anti-affinity', 'enforcement':'must', "   \
@@ -475,6 +477,36 @@ static void a_recovery_waits_for_hosts_only_without_older_voters(void **arg _unu
     assert_ok(recover(&f, 3), &f.err);
 }
 
+static void report_with_known_host(struct fixture *f, const char *host, const char *known)
+{
+    const Skein__HostRecord *record = ha_host(f->st->ha, host);
+    Skein__HostStatement statement = SKEIN__HOST_STATEMENT__INIT;
+    CODEC_SET(&statement, sequence, record != NULL ? record->sequence + 1 : 1);
+    statement.known_hosts = (char *[]){(char *)known};
+    statement.n_known_hosts = 1;
+    Skein__Entry *entry = codec_new_message(&skein__entry__descriptor);
+    CODEC_SET(entry, at_ms, (uint64_t)f->now);
+    entry_set_marks(entry);
+    entry->kind_case = SKEIN__ENTRY__KIND_STATEMENT;
+    assert_ok(
+        host_signed_make(&signing_trust, host, &statement.base, f->now, &entry->statement, &f->err),
+        &f->err);
+    assert_ok(apply(f, entry), &f->err);
+}
+
+static void a_recovery_waits_for_a_host_that_only_another_host_knows(void **arg _unused_)
+{
+    WITH_EMPTY_STATE;
+    test_set_cluster_version(f.st, CLUSTER_VERSION_0_8);
+    assert_ok(command(&f, "{'type':'ha-enable', 'until_revoked':true}"), &f.err);
+    report_with_known_host(&f, "hv2", "hv6");
+    assert_null(ha_host(f.st->ha, "hv6"));
+    assert_ok(recover(&f, 1), &f.err);
+    report_with_known_host(&f, "hv2", "hv6");
+    assert_false(ha_awaits_host_report(ha_host(f.st->ha, "hv2")));
+    assert_true(ha_awaits_host_report(ha_host(f.st->ha, "hv6")));
+}
+
 static int propose_version(struct fixture *f, uint32_t version)
 {
     Skein__Entry *entry = codec_new_message(&skein__entry__descriptor);
@@ -526,6 +558,7 @@ int main(void)
         cmocka_unit_test(a_revocation_outlasts_a_restore),
         cmocka_unit_test(a_refused_or_interrupted_restore_leaves_no_upload),
         cmocka_unit_test(a_recovery_waits_for_hosts_only_without_older_voters),
+        cmocka_unit_test(a_recovery_waits_for_a_host_that_only_another_host_knows),
         cmocka_unit_test(a_freeze_can_leave_ha_working),
         cmocka_unit_test(only_the_start_ends_a_shutdown),
     };
