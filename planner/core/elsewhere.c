@@ -3,16 +3,29 @@
 #include "planner/core/constraints/places.h"
 #include "proto/base/util.h"
 
-static json_t *answer_of(struct places *places, const struct model *m, int vm, int host)
+/* A user's request overrides a hold and a back-off, and takes the rest of an affinity group along.
+ */
+static bool may_be_requested(enum fit_code code)
+{
+    return code == FIT_OK || code == FIT_HOLD || code == FIT_BACK_OFF || code == FIT_RULE_AFFINITY;
+}
+
+/* hold is the refusal for the VM's hold, or NULL. It counts only if the host has no obstacle. */
+static json_t *answer_of(struct places *places, const struct model *m, int vm, int host,
+                         const struct fit_refusal *hold)
 {
     struct fit_refusal why = {0};
     enum fit_code code = places_ask(places, vm, host, &why);
+    if (code == FIT_OK && hold != NULL) {
+        code = FIT_HOLD;
+        why = *hold;
+    }
     if (code == FIT_OK)
-        return json_pack("{s:s, s:n, s:n, s:n}", "host", m->hosts[host].name, "code", "message",
-                         "relax");
-    return json_pack("{s:s, s:s, s:s, s:s?}", "host", m->hosts[host].name, "code",
+        return json_pack("{s:s, s:n, s:n, s:n, s:b}", "host", m->hosts[host].name, "code",
+                         "message", "relax", "possible", true);
+    return json_pack("{s:s, s:s, s:s, s:s?, s:b}", "host", m->hosts[host].name, "code",
                      fit_code_name(code), "message", why.message, "relax",
-                     why.relax[0] != '\0' ? why.relax : NULL);
+                     why.relax[0] != '\0' ? why.relax : NULL, "possible", may_be_requested(code));
 }
 
 int elsewhere_ask(const char *snapshot, size_t len, const char *uuid, json_t **ret, struct err *err)
@@ -24,6 +37,9 @@ int elsewhere_ask(const char *snapshot, size_t len, const char *uuid, json_t **r
     int vm = model_find_vm(m, uuid);
     if (vm == MODEL_NONE)
         return err_set(err, ERR_NOT_FOUND, "there is no VM %.60s; try: skein vm list", uuid);
+    struct fit_refusal hold = {0};
+    bool is_held = fit_movable(m, vm, m->taken_at, 0, false, &hold) == FIT_HOLD;
+    m->vms[vm].hold_until = QUANTITY_UNKNOWN;
     struct planner_problem problem = {.model = m,
                                       .mode = PLANNER_MOVES,
                                       .now = m->taken_at,
@@ -33,7 +49,7 @@ int elsewhere_ask(const char *snapshot, size_t len, const char *uuid, json_t **r
     json_t *list = json_array();
     for (int host = 0; host < m->n_hosts; host++)
         if (host != m->vms[vm].host)
-            json_array_append_new(list, answer_of(places, m, vm, host));
+            json_array_append_new(list, answer_of(places, m, vm, host, is_held ? &hold : NULL));
     *ret = json_pack("{s:o}", "places", list);
     return 0;
 }

@@ -8,8 +8,9 @@
 
 #include "proto/base/err.h"
 
-/* snapshot: skein.snapshot/1. {"places": [{"host", "code", "message", "relax"}...]}, the last three
- * null where nothing is in the way; a new reference. ERR_NOT_FOUND: the snapshot has no such VM. */
+/* snapshot: skein.snapshot/1. {"places": [{"host", "code", "message", "relax", "possible"}...]}.
+ * The texts are null if nothing is in the way, and "possible" is true if a user may request the
+ * move; a new reference. ERR_NOT_FOUND: the snapshot has no such VM. */
 int elsewhere_ask(const char *snapshot, size_t len, const char *uuid, json_t **ret,
                   struct err *err);
 

@@ -3,6 +3,7 @@
  * A flag, a number, a text with choices and an object of such members need no code here, so a new
  * member of these types is drawn at once. Any other member needs a row in the table of recipes. */
 #include "agent/core/orders/command_schema.h"
+#include "agent/core/state/revision.h"
 #include "tests/lib/signed_samples.h"
 #include "tests/sim/all.h"
 
@@ -95,6 +96,19 @@ static json_t *draw_rate(struct sim *s, const json_t *command _unused_)
     return json_integer(all_between(s, 100, 1000));
 }
 
+static json_t *draw_revision(struct sim *s, const json_t *command)
+{
+    json_t *revision = revision_of_subject(s->witness, command, all_wall(s));
+    return json_is_string(revision) ? revision : NULL;
+}
+
+static json_t *draw_active_digest(struct sim *s, const json_t *command)
+{
+    const Skein__PolicyRecord *record =
+        library_find(state_library(s->witness), text_of(command, "policy"));
+    return record != NULL && record->active != NULL ? json_string(record->active->digest) : NULL;
+}
+
 static const struct member_recipe {
     const char *name; /* MEMBER, or TYPE.MEMBER for one type of command */
     json_t *(*draw)(struct sim *s, const json_t *command);
@@ -109,6 +123,8 @@ static const struct member_recipe {
     {"downtime_ms", .draw = draw_rate},
     {"accept_loss", .json = "[\"snapshots\"]"},
     {"tls", .json = "true"},
+    {"expected", .draw = draw_revision},
+    {"policy-switch.digest", .draw = draw_active_digest},
     {"order.classes", .draw = draw_classes},
     {"order.hosts", .draw = draw_some_hosts},
     {"order.alerts_from", .json = "\"cora\""},

@@ -10,11 +10,14 @@
 #include "agent/core/api/bmcs.h"
 #include "agent/core/api/command_check.h"
 #include "agent/core/api/ha.h"
+#include "agent/core/api/incidents.h"
 #include "agent/core/api/invitations.h"
 #include "agent/core/api/listing.h"
 #include "agent/core/api/peer_query.h"
 #include "agent/core/api/progress.h"
+#include "agent/core/api/selection.h"
 #include "agent/core/api/timeline.h"
+#include "agent/core/api/vm_history.h"
 #include "agent/core/plan/plan.h"
 #include "proto/base/texts.h"
 #include "proto/codec.h"
@@ -52,6 +55,7 @@ void api_free(struct api *api)
     json_decref(api->vm_findings.last);
     json_decref(api->alarm_watch.absent_since);
     json_decref(api->invitations);
+    json_decref(api->manifests);
     free(api->calls);
     free(api);
 }
@@ -271,6 +275,8 @@ static const struct route {
     {"GET", "/v1/vms", BETTER, .show = api_show_vms, .reads_fleet = true},
     {"GET", "/v1/vms/*/places", .place = SHELL},
     {"GET", "/v1/vms/*/definition", PLANNER, .show = api_show_definition},
+    {"GET", "/v1/vms/*/why", PLANNER, .show = api_show_vm_history},
+    {"GET", "/v1/incidents", BETTER, .get = api_show_incidents, .reads_fleet = true},
     {"GET", "/v1/ha", PLANNER, .show = api_show_ha, .reads_fleet = true},
     {"GET", "/v1/leftovers", BETTER, .get = api_show_leftovers, .reads_fleet = true},
     {"GET", "/v1/snapshot", BETTER, .show = api_show_snapshot, .reads_fleet = true},
@@ -298,6 +304,8 @@ static const struct route {
     {"GET", "/v1/rules", PLANNER, .get = api_show_rules},
     {"GET", "/v1/config", BETTER, .get = api_show_config},
     {"POST", "/v1/config/compare", .place = SHELL},
+    {"GET", "/v1/commands", BETTER, .get = api_list_commands},
+    {"GET", "/v1/selection", PLANNER, .show = api_show_selection, .reads_fleet = true},
     {"POST", "/v1/commands/check", PLANNER, .post = api_check_command},
     {"GET", "/v1/tags", PLANNER, .show = api_show_tags, .reads_fleet = true},
     {"GET", "/v1/tokens", PLANNER, .get = api_show_tokens},

@@ -72,6 +72,7 @@ struct api {
     struct api_previews *previews;     /* NULL while no preview exists */
     struct vm_findings vm_findings;
     struct alarm_watch alarm_watch;
+    json_t *manifests;   /* of the policy versions that previews have loaded, by digest; or NULL */
     json_t *invitations; /* see invitations.h; NULL until the first request */
     struct hush guesses; /* of tokens */
 };

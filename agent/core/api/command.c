@@ -16,6 +16,8 @@
 #include "agent/core/state/alarms.h"
 #include "agent/core/state/backup.h"
 #include "agent/core/state/cluster.h"
+#include "agent/core/state/policy_level.h"
+#include "agent/core/state/revision.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
@@ -204,7 +206,7 @@ static int admit_admin(const struct api_context *c, const struct trust_command *
         return -(int)err->code;
     if (order->verb == ADMIN_FREEZE && !order->keeps_ha)
         name_woken_voter(c, call->answer);
-    if (call->is_forced)
+    if (call->is_forced || call->is_check) /* a preview does not query the voters */
         return 0;
     int rc = api_check_host_order(c, order, call->caller.arrived, err);
     if (rc != -ERR_STALE)
@@ -220,7 +222,8 @@ static int admit_policy(const struct api_context *c _unused_, const struct trust
     _cleanup_(library_command_done) struct library_command policy = {0};
     if (library_read(t, &policy, err) < 0)
         return -(int)err->code;
-    if (policy.verb == LIBRARY_SWITCH && strcmp(policy.policy, ADMIN_DRAIN_POLICY) == 0)
+    if (policy.verb == LIBRARY_SWITCH && strcmp(policy.policy, ADMIN_DRAIN_POLICY) == 0 &&
+        strcmp(policy.to, "manual") != 0)
         return err_set(err, ERR_CONFLICT,
                        "%s runs only during drains, so its level must be manual or auto",
                        policy.policy);
@@ -302,7 +305,9 @@ static int admit_settings(const struct api_context *c _unused_, const struct tru
                           struct call *call, struct err *err)
 {
     call->answer = receipt(t, NULL, NULL);
-    return settings_check(t, err);
+    if (settings_check(t, err) < 0)
+        return -(int)err->code;
+    return api_check_setting_urls(t, err);
 }
 
 static int admit_alarm(const struct api_context *c, const struct trust_command *t,
@@ -317,11 +322,23 @@ static admit_function *const admit_functions[] = {COMMAND_FAMILIES(ADMIT)};
 
 /* ---- verifying a command and proposing it to the voters ---- */
 
+static int admit_in_family(const struct api_context *c, const struct trust_command *t,
+                           enum command_family family, struct call *call, struct err *err)
+{
+    if (admit_functions[family](c, t, call, err) < 0)
+        return -(int)err->code;
+    if (!api_leads(c))
+        return 0;
+    if (policy_level_check_version(c->state, t->command, err) < 0)
+        return -(int)err->code;
+    return revision_check(c->state, t->command, c->step->now.wall, err);
+}
+
 int api_admit_without_proposal(const struct api_context *c, const struct trust_command *t,
                                enum command_family family, struct err *err)
 {
     struct call call = {.is_check = true};
-    int rc = admit_functions[family](c, t, &call, err);
+    int rc = admit_in_family(c, t, family, &call, err);
     json_decref(call.answer);
     return rc;
 }
@@ -341,7 +358,7 @@ static int admit(const struct api_context *c, const struct api_request *r, const
     if (strcmp(row->route, route) != 0 || family == FAMILY_SHELL)
         return err_set(err, ERR_INVALID, "a signed \"%s\" command cannot be sent to %s", row->type,
                        r->path);
-    if (admit_functions[family](c, t, call, err) < 0)
+    if (admit_in_family(c, t, family, call, err) < 0)
         return -(int)err->code;
     if (!starts_with(call->plan, r->id))
         return err_set(err, ERR_INVALID, "the signed command is for plan %s, not %s", call->plan,
@@ -357,15 +374,50 @@ unsigned api_status_of_command(const struct err *err)
     return api_status_of(err->code);
 }
 
+/* The source of a policy version can stand beside the members of an envelope (policy_level.h). */
+struct attachment {
+    json_t *source; /* owned; NULL: there is none */
+    char *envelope; /* owned; the request's body without the source */
+};
+
+static void attachment_done(struct attachment *a)
+{
+    json_decref(a->source);
+    free(a->envelope);
+}
+
+/* Returns the request with the envelope alone, which borrows from *ret. */
+static struct api_request detach_source(const struct api_request *r, struct attachment *ret)
+{
+    struct api_request bare = *r;
+    _cleanup_json_ json_t *body = NULL;
+    bool takes_source = text_is(r->path, "/v1/policies") || text_is(r->path, "/v1/orders");
+    if (!takes_source || r->body_len > COMMAND_POLICY_MAX)
+        return bare;
+    /* The verification of the envelope reports what is wrong with a body. */
+    if (canon_parse((const char *)r->body, r->body_len, "envelope", &body, &(struct err){0}) < 0 ||
+        text_at(body, "source") == NULL)
+        return bare;
+    ret->source = json_incref(json_at(body, "source"));
+    json_object_del(body, "source");
+    ret->envelope = json_dumps(body, JSON_COMPACT);
+    bare.body = (const uint8_t *)ret->envelope;
+    bare.body_len = strlen(ret->envelope);
+    return bare;
+}
+
 /* Takes what call holds. */
 static void propose(struct api *api, struct api_context *c, const struct api_request *r,
-                    struct call *call)
+                    const json_t *source, struct call *call)
 {
     Skein__EnvelopePut put = SKEIN__ENVELOPE_PUT__INIT;
     Skein__Entry entry = SKEIN__ENTRY__INIT;
     put.has_envelope = 1;
     put.envelope = (ProtobufCBinaryData){.data = (uint8_t *)r->body, .len = r->body_len};
     put.has_leaving = put.leaving = 1;
+    put.has_source = source != NULL;
+    put.source = (ProtobufCBinaryData){.data = (uint8_t *)json_string_value(source),
+                                       .len = json_string_length(source)};
     entry.kind_case = SKEIN__ENTRY__KIND_ENVELOPE;
     entry.envelope = &put;
     call->key = effect_propose(c->step, OWNER_API, &entry);
@@ -390,7 +442,9 @@ void api_command(struct api *api, struct api_context *c, const struct caller *ca
     struct err err = {0};
     _cleanup_(freep) char *force = api_query_text(r->query, "force");
     call.has_force_query = text_is(force, "1") || text_is(force, "true");
-    int rc = admit(c, r, route, &command, &call, &err);
+    _cleanup_(attachment_done) struct attachment attachment = {0};
+    const struct api_request bare = detach_source(r, &attachment);
+    int rc = admit(c, &bare, route, &command, &call, &err);
     if (call.must_wait) {
         if (api_repeat_soon(api, c, caller, r, &err) < 0)
             api_answer_err(c, caller, &err);
@@ -401,7 +455,7 @@ void api_command(struct api *api, struct api_context *c, const struct caller *ca
     } else if (!has_room_for(api, &command, &err)) {
         api_answer_err(c, caller, &err);
     } else if (api_leads(c)) {
-        propose(api, c, r, &call);
+        propose(api, c, &bare, attachment.source, &call);
     } else if (api_hand_on(api, c, caller, r, false, &err) < 0) {
         api_answer_err(c, caller, &err);
     }

@@ -2,11 +2,16 @@
 
 #include <stdio.h>
 
+#include "agent/core/api/command_warnings.h"
 #include "agent/core/orders/command_schema.h"
 #include "agent/core/orders/key_roles.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/state/automation.h"
+#include "agent/core/state/policy_level.h"
+#include "agent/core/state/revision.h"
 #include "agent/core/state/scheduled_drains.h"
+#include "planner/core/model/tag_values.h"
+#include "proto/base/quantity.h"
 #include "proto/canon.h"
 
 enum command_effect {
@@ -58,7 +63,7 @@ static json_t *terms_of(const json_t *command)
     JSON_EACH_MEMBER (key, value, command) {
         bool is_empty =
             json_is_false(value) || (json_is_array(value) && json_array_size(value) == 0);
-        if (!is_empty && strcmp(key, "reason") != 0)
+        if (!is_empty && !list_has_word("reason expected activate", ' ', key))
             json_object_set(terms, key, value);
     }
     return terms;
@@ -75,8 +80,19 @@ static bool repeats(const Skein__Vote *vote, const struct trust_command *t)
     return json_equal(before, after);
 }
 
+static bool is_version(const Skein__PolicyVersion *version, const char *digest)
+{
+    return version != NULL && text_is(digest, version->digest);
+}
+
 static bool repeats_order(const struct api_context *c, const struct trust_command *t)
 {
+    const Skein__PolicyRecord *r =
+        library_find(state_library(c->state), text_of(t->command, "policy"));
+    bool runs = r != NULL && r->switched_to == NULL &&
+                is_version(r->active, text_at(t->command, "policy_digest"));
+    if (json_path_is_true(t->command, "activate") && !runs)
+        return false;
     Skein__Vote *const *orders = NULL;
     size_t n_orders = state_orders(c->state, &orders);
     for (size_t i = 0; i < n_orders; i++)
@@ -119,14 +135,31 @@ static bool repeats_rule(const struct api_context *c, const struct trust_command
                        text_at(t->command, "suspend"));
 }
 
+static bool has_approving_order(const struct api_context *c, const char *policy)
+{
+    Skein__Vote *const *orders;
+    struct order terms;
+    for (size_t i = 0, n = state_orders(c->state, &orders); i < n; i++)
+        if (policy_level_is_order_of(orders[i], policy, c->step->now.wall, &terms) &&
+            terms.moves_per_hour > 0)
+            return true;
+    return false;
+}
+
 static bool repeats_switch(const struct api_context *c, const struct trust_command *t)
 {
     const Skein__PolicyRecord *r =
         library_find(state_library(c->state), text_of(t->command, "policy"));
     if (r == NULL)
         return false;
+    const char *digest = text_at(t->command, "digest");
+    bool is_shadow = json_path_equals(t->command, "to", "shadow") && is_version(r->shadow, digest);
+    if (digest != NULL && !is_shadow && !is_version(r->active, digest))
+        return false;
     if (r->switched_to != NULL)
         return json_path_equals(t->command, "to", r->switched_to);
+    if (json_path_equals(t->command, "to", "manual"))
+        return !has_approving_order(c, r->name);
     bool has_only_shadow = r->active == NULL && r->shadow != NULL;
     return json_path_equals(t->command, "to", "on") ||
            (has_only_shadow && json_path_equals(t->command, "to", "shadow"));
@@ -165,27 +198,69 @@ static unsigned read_roles(const json_t *user)
     return bits;
 }
 
+static int check_tag_values(const struct trust_command *t, struct err *err)
+{
+    JSON_EACH_MEMBER (key, value, settings_command_values(t)) {
+        struct tag_key tag;
+        if (json_is_string(value) && tag_setting_parse(key, &tag) &&
+            tag_value_check(tag.kind, tag.key, json_string_value(value), err) < 0)
+            return -(int)err->code;
+    }
+    return 0;
+}
+
+/* Returns what is wrong with the server's part of a URL, or NULL. */
+static const char *find_url_problem(const char *text)
+{
+    const char *server = strstr(text, "://");
+    if (server == NULL)
+        return NULL;
+    server += strlen("://");
+    _cleanup_(freep) char *authority = xasprintf("%.*s", (int)strcspn(server, "/?#"), server);
+    const char *user_end = strrchr(authority, '@');
+    const char *host = user_end != NULL ? user_end + 1 : authority, *colon = strrchr(host, ':');
+    int64_t port;
+    if (host[0] == '\0' || colon == host)
+        return "has no host name";
+    /* The colons within brackets belong to an IPv6 address. */
+    if (colon == NULL || strchr(colon, ']') != NULL)
+        return NULL;
+    if (!quantity_parse_count(colon + 1, 1, UINT16_MAX, &port))
+        return "has a port that is not a number from 1 to 65535";
+    return NULL;
+}
+
+int api_check_setting_urls(const struct trust_command *t, struct err *err)
+{
+    JSON_EACH_MEMBER (key, value, settings_command_values(t)) {
+        if (!starts_with(key, "notices.") || starts_with(key, "notices.smtp_"))
+            continue;
+        const char *problem = find_url_problem(or_empty(json_string_value(value)));
+        if (problem != NULL)
+            return err_set(err, ERR_INVALID, "%s: the URL %s", key, problem);
+    }
+    return 0;
+}
+
 static int check(const struct api_context *c, const struct trust_command *t, struct err *err)
 {
-    /* The roles are only claimed. Admitting a command of these routes has no side effect, and its
-     * errors reveal nothing that a viewer cannot read. */
-    static const char *const routes[] = {"/v1/config", "/v1/rules", "/v1/policies",
-                                         "/v1/orders", "/v1/ha",    NULL};
     enum command_family family;
     if (command_schema_check(t->command, err) < 0)
         return -(int)err->code;
     const struct command_row *row = command_find_definition_by_type(command_type(t), &family);
-    if (!texts_contain(routes, row->route))
-        return err_set(
-            err, ERR_INVALID,
-            "the \"type\" \"%s\" does not change the configuration, and cannot be checked",
-            row->type);
+    /* The roles are only claimed. Admitting a command of the other families has no side effect,
+     * and its errors reveal nothing that a viewer cannot read. */
+    if (family == FAMILY_TOKENS || family == FAMILY_CLUSTER || family == FAMILY_SHELL)
+        return err_set(err, ERR_INVALID, "a command of the \"type\" \"%s\" cannot be checked",
+                       row->type);
     if (json_at(t->command, "source") == NULL &&
         json_dumpb(t->command, NULL, 0, JSON_COMPACT) > COMMAND_ENVELOPE_MAX)
         return err_set(err, ERR_LIMIT, "the command is larger than %u bytes", COMMAND_ENVELOPE_MAX);
     if (api_admit_without_proposal(c, t, family, err) < 0 || key_check_tag_request(t, err) < 0)
         return -(int)err->code;
-    return tags_check_command(state_gates(c->state), t, err);
+    if (tags_check_command(state_gates(c->state), t, err) < 0)
+        return -(int)err->code;
+    return check_tag_values(t, err);
 }
 
 int api_check_command(struct api *api, struct api_context *c, const struct caller *caller,
@@ -211,6 +286,23 @@ int api_check_command(struct api *api, struct api_context *c, const struct calle
     enum command_effect effect = effect_of(c, &t);
     json_t *changed =
         effect == COMMAND_DEPENDS_ON_VALUES ? json_null() : json_boolean(effect == COMMAND_CHANGES);
-    api_answer(c, caller, 200, json_pack("{s:o}", "changed", changed));
+    api_answer(c, caller, 200,
+               json_pack("{s:o, s:o, s:o}", "changed", changed, "warnings",
+                         effect == COMMAND_UNCHANGED ? json_array() : command_list_warnings(c, &t),
+                         "expected", revision_of_subject(c->state, t.command, c->step->now.wall)));
     return 0;
+}
+
+json_t *api_list_commands(const struct api_context *c _unused_)
+{
+    json_t *list = json_array();
+    for (int family = 0; family < FAMILY_COUNT; family++) {
+        const struct command_row *row = command_get_verb_table((enum command_family)family);
+        for (; row->type != NULL; row++)
+            json_array_append_new(
+                list, json_pack("{s:s, s:s, s:[s*, s*, s]}", "type", row->type, "route", row->route,
+                                "roles", (row->roles & TRUST_OPERATOR) != 0 ? "operator" : NULL,
+                                (row->roles & TRUST_APPROVER) != 0 ? "approver" : NULL, "admin"));
+    }
+    return json_pack("{s:o}", "commands", list);
 }

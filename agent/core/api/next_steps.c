@@ -1,6 +1,7 @@
 #include "agent/core/api/next_steps.h"
 
 #include "agent/core/api/ha.h"
+#include "agent/core/execution/voter_wake.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/view_thermal.h"
 #include "agent/core/state/backoff.h"
@@ -441,14 +442,20 @@ void next_steps_add(const struct api_context *c, const json_t *policies, json_t 
     explain_failed_hosts(c, health);
 }
 
+static json_t *explain_missing_leader(const struct api_context *c)
+{
+    _cleanup_(freep) char *wake = voter_wake_describe(c->voter_wake, c->step);
+    const char *consequence = "Without a leader, Skein cannot move or restart any VM.";
+    if (wake == NULL)
+        return with_detail(new_step("NO_LEADER", "Bring a majority of the voters back.", NULL),
+                           "%s", consequence);
+    return with_detail(new_step("NO_LEADER", "The quorum needs the voter in standby.", NULL),
+                       "%s. %s", wake, consequence);
+}
+
 void next_steps_add_without_leader(const struct api_context *c, json_t *health)
 {
-    JSON_EACH (finding, health) {
-        if (!has_code(finding, CHECK_COOLING_FAILURE) && !is_about_failed_host(c, finding))
-            continue;
-        json_t *step = new_step("NO_LEADER", "Bring a majority of the voters back.", NULL);
-        json_object_set_new(
-            finding, "next_step",
-            with_detail(step, "Without a leader, Skein cannot move or restart any VM."));
-    }
+    JSON_EACH (finding, health)
+        if (has_code(finding, CHECK_COOLING_FAILURE) || is_about_failed_host(c, finding))
+            json_object_set_new(finding, "next_step", explain_missing_leader(c));
 }

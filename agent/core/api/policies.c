@@ -3,8 +3,11 @@
  */
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/decisions.h"
+#include "agent/core/state/policy_level.h"
+#include "agent/core/state/revision.h"
 #include "planner/core/model/settings.h"
 #include "planner/core/model/shipped.h"
+#include "planner/core/plan/policy_values.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -41,12 +44,50 @@ static const char *health_word(const Skein__PolicyRecord *r, const json_t *run)
     return json_integer_at_path(run, "health.errors") > 0 ? "errors" : "ok";
 }
 
+static json_t *activity_json(const char *code, const json_t *run, json_t *message)
+{
+    return json_pack("{s:s, s:o?, s:O?}", "code", code, "message", message, "at",
+                     json_at(run, "at"));
+}
+
+/* Says what the policy is doing. shadow is the run of a version that creates no plans. */
+static json_t *describe_activity(const struct api_context *c, const Skein__PolicyRecord *r,
+                                 const json_t *run, const json_t *shadow)
+{
+    const Skein__Vote *pause = library_get_policy_pause_command(state_library(c->state));
+    if (library_policy_is_switched_to(r, "off"))
+        return activity_json("off", NULL, json_sprintf("switched off by %s", r->switched->person));
+    if (text_at(run, "outcome") != NULL)
+        return activity_json("evaluated", run, json_incref(json_at(run, "outcome")));
+    if (text_at(shadow, "outcome") != NULL)
+        return activity_json("shadow", shadow, json_incref(json_at(shadow, "outcome")));
+    if (pause != NULL)
+        return activity_json("paused", NULL,
+                             json_sprintf("all policies were paused by %s", pause->person));
+    if (r->active == NULL && r->shadow == NULL)
+        return activity_json("retired", NULL, json_string("the policy has no active version"));
+    if (run == NULL && library_is_on(state_library(c->state), r->name))
+        return activity_json("resting", NULL, json_string("the policy is idle until it is needed"));
+    return activity_json("starting", NULL, json_string("the policy has not been evaluated yet"));
+}
+
 static json_t *signer_json(const Skein__Vote *v)
 {
     if (v == NULL)
         return json_null();
     return json_pack("{s:s, s:s, s:o}", "person", v->person, "reason", v->reason, "since",
                      canon_time(v->at_ms));
+}
+
+/* Only the policy's own code declares its goal and its defaults. They are known after a preview of
+ * the active version. */
+static void add_values(const struct api_context *c, const Skein__PolicyRecord *r, json_t *policy)
+{
+    if (r->active == NULL || c->api == NULL)
+        return;
+    const json_t *manifest = json_object_get(c->api->manifests, r->active->digest);
+    if (manifest != NULL)
+        policy_describe_values(manifest, policy, policy);
 }
 
 static json_t *record_json(const struct api_context *c, const Skein__PolicyRecord *r,
@@ -61,6 +102,10 @@ static json_t *record_json(const struct api_context *c, const Skein__PolicyRecor
                   version_json(r->shadow, with_source), "run", run, "shadow_run", shadow, "retired",
                   version_json(r->retired, with_source), "switched", signer_json(r->switched));
     api_mark_policy(c, r, o);
+    add_values(c, r, o);
+    json_object_set_new(o, "activity", describe_activity(c, r, run, shadow));
+    json_object_set_new(o, "limits", policy_level_get_limits(c->state, r->name, c->step->now.wall));
+    json_object_set_new(o, "revision", revision_of_policy(c->state, r->name, c->step->now.wall));
     return o;
 }
 

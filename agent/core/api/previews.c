@@ -14,13 +14,16 @@
 #include "agent/core/planning/placement.h"
 #include "agent/core/progress/drains.h"
 #include "agent/core/sites/site_refusals.h"
+#include "agent/core/state/policy_level.h"
 #include "planner/core/model/settings.h"
 #include "planner/core/model/shipped.h"
 #include "planner/core/plan_request.h"
+#include "proto/automation_limits.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
 #define REPEATS_MAX 3            /* of one preview, each without a further policy that hangs */
+#define MANIFESTS_MAX 128        /* twice the number of policies */
 #define REQUEST_MAX (512u << 10) /* bytes; a request can list the UUIDs of 13,000 VMs */
 #define PENDING_MARGIN_MS 3000   /* reply "pending" this long before the caller's deadline */
 #define RETURN_MS 10000          /* how long a preview is kept for the caller to ask again */
@@ -71,15 +74,32 @@ static const Skein__PolicyVersion *current_version(const Skein__PolicyRecord *re
     return record->active != NULL ? record->active : record->retired;
 }
 
+static const Skein__PolicyVersion *find_version(const Skein__PolicyRecord *record,
+                                                const char *digest)
+{
+    if (record == NULL)
+        return NULL;
+    const Skein__PolicyVersion *all[] = {record->active, record->shadow, record->previous,
+                                         record->retired};
+    for (size_t i = 0; i < ARRAY_SIZE(all); i++)
+        if (all[i] != NULL && strcmp(all[i]->digest, digest) == 0)
+            return all[i];
+    return NULL;
+}
+
 /* Prepares a trial run of the stored policy, or else the shipped one, with the new parameters. */
 static int version_evaluation(const struct api_context *c, struct preview *p,
                               struct evaluation **ret, struct err *err)
 {
     const char *name = text_of(p->request, "policy"), *base;
+    const char *digest = text_at(p->request, "digest");
+    const Skein__PolicyRecord *record = library_find(state_library(c->state), name);
     const Skein__PolicyVersion *stored =
-        current_version(library_find(state_library(c->state), name));
+        digest != NULL ? find_version(record, digest) : current_version(record);
     struct evaluation trial = {.is_trial = true, .shadow = true};
     size_t len;
+    if (digest != NULL && stored == NULL)
+        return err_set(err, ERR_STALE, "policy %.64s no longer has version %.12s", name, digest);
     if (stored != NULL) {
         base = (const char *)stored->source.data;
         len = stored->source.len;
@@ -139,6 +159,8 @@ static bool may_begin(const struct api_previews *all, const struct preview *p,
         if (other->is_forecast == p->is_forecast &&
             (other->token != 0 || (other < p && !other->has_ended)))
             return false;
+    if (asks_for_version(p->request) && !json_path_is_true(p->request, "plan"))
+        return true; /* loading needs no reports */
     return c->step->now.mono - p->since >= REPORTS_WAIT_MS ||
            planning_placement_ready(leader_get_planning(c->duty), c->step, c->view, c->state,
                                     &ignored) == 0;
@@ -218,6 +240,31 @@ static void add_drain_warnings(const struct api_context *c, struct preview *p)
     json_object_set_new(p->outcome, "warnings", warnings);
 }
 
+/* Loading a policy takes a process, so GET /v1/policies repeats what the last load has found. */
+static void keep_manifest(struct api *api, const json_t *manifest)
+{
+    if (text_at(manifest, "digest") == NULL)
+        return;
+    if (api->manifests == NULL)
+        api->manifests = json_object();
+    if (json_object_size(api->manifests) >= MANIFESTS_MAX)
+        json_object_clear(api->manifests);
+    json_object_set_new(api->manifests, text_at(manifest, "digest"),
+                        json_copy(json_unconst(manifest)));
+}
+
+/* Adds the limits with which the level auto would run the version. */
+static void add_limits(const struct api_context *c, struct preview *p)
+{
+    json_t *limits =
+        policy_level_get_limits(c->state, text_of(p->request, "policy"), c->step->now.wall);
+    int64_t moves =
+        automation_default_moves(text_of(p->outcome, "class"), (int64_t)view_count_vms(c->view));
+    if (json_at(limits, "moves_per_hour") == NULL)
+        json_object_set_new(limits, "moves_per_hour", json_integer(moves));
+    json_object_set_new(p->outcome, "limits", limits);
+}
+
 /* A policy that hangs must not prevent a drain. The version under test is not an active policy. */
 static bool should_repeat(struct preview *p, const struct api_context *c, uint64_t token,
                           const struct err *failure)
@@ -247,8 +294,11 @@ bool api_on_preview_result(struct api *api, struct api_context *c, uint64_t toke
         else if (failure->code == ERR_OK && evaluated != NULL && evaluated->body != NULL)
             p->outcome = json_pack("{s:o}", "plan",
                                    json_loadb(evaluated->body, evaluated->body_len, 0, NULL));
-        if (p->outcome != NULL && p->source != NULL)
+        if (p->outcome != NULL && p->source != NULL) {
+            keep_manifest(api, p->outcome);
             json_object_set(p->outcome, "source", p->source);
+            add_limits(c, p);
+        }
         if (failure->code == ERR_OK && p->outcome == NULL)
             err_set(&p->failure, ERR_INTERNAL, "the worker returned no preview");
         leader_filter_preexisting_ha_risks(c->duty, p->request, p->outcome);

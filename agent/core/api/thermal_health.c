@@ -21,6 +21,7 @@ struct incident {
     struct buf zone;                    /* the smallest zone that contains all of these hosts */
     const struct view_thermal *hottest; /* of the running hosts with an inlet sensor; or NULL */
     milli minutes_left, evacuation_minutes;
+    milli minutes_left_for_vms; /* of the hosts that have VMs */
 };
 
 static bool is_in_incident(const struct view_thermal *t)
@@ -50,6 +51,9 @@ static void add_to_incident(struct incident *incident, const struct view_host *h
     incident->n_vms += host->summary->vms;
     if (t->verdict.minutes_left != QUANTITY_UNKNOWN)
         incident->minutes_left = MIN(incident->minutes_left, t->verdict.minutes_left);
+    if (t->verdict.minutes_left != QUANTITY_UNKNOWN && host->summary->vms > 0)
+        incident->minutes_left_for_vms =
+            MIN(incident->minutes_left_for_vms, t->verdict.minutes_left);
     bool measures = t->air.celsius != QUANTITY_UNKNOWN && t->verdict.cause != THERMAL_BY_ZONE;
     if (measures && (incident->hottest == NULL || t->air.celsius > incident->hottest->air.celsius))
         incident->hottest = t;
@@ -265,13 +269,16 @@ static void add_incident_finding(const struct view *view, const struct incident 
 
 void api_check_thermal(const struct api_context *c, json_t *health)
 {
-    struct incident incident = {.minutes_left = INT64_MAX};
+    struct incident incident = {.minutes_left = INT64_MAX, .minutes_left_for_vms = INT64_MAX};
     fleet_update_thermal(c->view, c->state, c->step);
     FOR_EACH_VIEW_HOST (host, c->view) {
         const struct view_thermal *t = view_thermal_of(host, false);
         if (is_in_incident(t))
             add_to_incident(&incident, host, t);
     }
+    /* An empty room at its limit says nothing about the time that the VMs elsewhere have. */
+    if (incident.n_vms > 0)
+        incident.minutes_left = incident.minutes_left_for_vms;
     bool has_incident = incident.n_hosts > 1;
     if (has_incident) {
         add_incident_finding(c->view, &incident, health);

@@ -13,6 +13,7 @@ struct view_thermal {
     milli kept_baseline;
     struct thermal_memory memory;
     milli evacuation_minutes; /* of all hot zones together */
+    msec hot_since;           /* wall; when this agent saw the air become hot, or 0 */
     char *reason, *zone;      /* owned */
 };
 

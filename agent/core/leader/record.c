@@ -95,6 +95,21 @@ static void audit_admin(struct step *s, const struct state_change *c)
                  c->reason, "forced", c->is_forced ? json_true() : NULL);
 }
 
+/* A command that changes a policy's level can also bring a new version. */
+static void audit_new_version(struct step *s, const struct state *state,
+                              const struct state_change *c)
+{
+    Skein__PolicyRecord *const *records;
+    for (size_t i = 0, n = library_records(state_library(state), &records); i < n; i++) {
+        const Skein__PolicyRecord *r = records[i];
+        bool is_active = r->active != NULL && text_is(r->active->digest, c->digest);
+        if (is_active || (r->shadow != NULL && text_is(r->shadow->digest, c->digest)))
+            effect_audit(s, is_active ? "policy.promoted" : "policy.shadowed",
+                         "{s:s, s:s, s:s, s:s}", "policy", r->name, "digest", c->digest, "who",
+                         c->who, "reason", c->reason);
+    }
+}
+
 static void audit_policy(struct step *s, const struct state *state, const struct state_change *c)
 {
     static const char *const events[] = {
@@ -105,8 +120,12 @@ static void audit_policy(struct step *s, const struct state *state, const struct
 
     const Skein__PolicyRecord *r = library_find(state_library(state), c->about);
     const char *to = NULL;
-    if (r != NULL && c->policy == LIBRARY_SWITCH)
+    if (r != NULL && c->policy == LIBRARY_SWITCH) {
         to = r->switched_to != NULL ? r->switched_to : "on";
+        audit_new_version(s, state, c);
+    }
+    if (c->stage != NULL)
+        to = c->stage;
     if (c->command)
         effect_audit(s, events[c->policy], "{s:s, s:s, s:s*, s:s, s:s}", "policy", c->about,
                      "digest", c->digest, "to", to, "who", c->who, "reason", c->reason);
@@ -158,7 +177,8 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
     if (!d->term->leads)
         return;
     if (change->kind == STATE_RULE || change->kind == STATE_SETTINGS ||
-        change->kind == STATE_ADMIN || change->kind == STATE_LOST || change->kind == STATE_POLICY)
+        change->kind == STATE_ADMIN || change->kind == STATE_LOST || change->kind == STATE_POLICY ||
+        change->policy == LIBRARY_SWITCH)
         d->driver->constraints_version++;
     const struct plan *p = change->plan[0] != '\0' ? state_plan(state, change->plan) : NULL;
     switch (change->kind) {
@@ -186,6 +206,10 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
         effect_audit(s, change->verb == GATE_ORDER ? "order.given" : "order.removed",
                      "{s:s, s:s, s:s}", "who", change->who, "order", change->about, "reason",
                      change->reason);
+        if (change->policy == LIBRARY_SWITCH) { /* the order has also activated the policy */
+            audit_new_version(s, state, change);
+            planning_update_policies(d->planning, s, state);
+        }
         break;
     case STATE_RULE:
         audit_rule(s, change);

@@ -95,7 +95,7 @@ static void recall_hot_air(const struct state *state, const struct settings *set
 }
 
 static void store_result(const struct view_host *host, const struct thermal_host *result,
-                         milli evacuation_minutes)
+                         milli evacuation_minutes, msec wall)
 {
     if (result->verdict.state == THERMAL_OK && !result->air.was_hot_when_lost) {
         view_thermal_clear(host);
@@ -111,6 +111,10 @@ static void store_result(const struct view_host *host, const struct thermal_host
     record->presence = result->presence;
     record->kept_baseline = thermal_baseline_to_keep(result);
     record->evacuation_minutes = evacuation_minutes;
+    if (result->verdict.air != THERMAL_AIR_HOT && !result->air.was_hot_when_lost)
+        record->hot_since = 0;
+    else if (record->hot_since == 0)
+        record->hot_since = wall;
 }
 
 void fleet_update_thermal(const struct view *view, const struct state *state, const struct step *s)
@@ -139,7 +143,7 @@ void fleet_update_thermal(const struct view *view, const struct state *state, co
     thermal_assess(hosts, n);
     milli evacuation_minutes = thermal_evacuation_minutes(hosts, n);
     for (size_t i = 0; i < n; i++)
-        store_result(view_at(view, i), &hosts[i], evacuation_minutes);
+        store_result(view_at(view, i), &hosts[i], evacuation_minutes, s->now.wall);
 }
 
 void fleet_add_thermal(struct fleet_model *fleet, const struct view *view,

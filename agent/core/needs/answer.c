@@ -32,8 +32,25 @@ static bool has_migrated_since(const struct state *state, const struct plan_item
     return false;
 }
 
-static bool moved_lately(const struct needs *needs, const struct step *s, const struct state *state,
-                         const struct plan_body *body, const struct plan_move **ret)
+/* Returns true if the action is a migration whose destination has reported the VM. */
+static bool has_arrived(const struct view *view, const struct plan_item *item)
+{
+    const struct view_host *host;
+    if (item->move->type != PLAN_MIGRATE ||
+        plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
+        return false;
+    return view_vm(view, item->move->uuid, &host) != NULL && text_is(host->name, item->move->to);
+}
+
+static bool starts_at_destination(const struct plan_body *body, const struct plan_move *earlier)
+{
+    const struct plan_move *next = plan_body_next_of_subject(body, earlier, NULL);
+    return next != NULL && text_is(next->from, earlier->to);
+}
+
+static bool moved_lately(const struct needs *needs, const struct step *s, const struct view *view,
+                         const struct state *state, const struct plan_body *body,
+                         const struct plan_move **ret)
 {
     bool is_first = work_of(body)->priority == WORK_PRIORITY_FIRST;
     FOR_EACH_PLAN (p, state) {
@@ -47,6 +64,10 @@ static bool moved_lately(const struct needs *needs, const struct step *s, const 
             if (item->permit == NULL || item->report == NULL ||
                 !term_is_recent(s, (msec)item->report->ended_at_ms,
                                 cooldown_time(needs, body->policy)))
+                continue;
+            /* Without a cooldown, only a plan from an older snapshot has to wait. */
+            if (cooldown_time(needs, body->policy) == 0 && has_arrived(view, item) &&
+                starts_at_destination(body, item->move))
                 continue;
             if (is_first && has_migrated_since(state, item))
                 continue; /* only the VM's last migration counts */
@@ -219,7 +240,7 @@ static void hear_policy_plan(struct needs *needs, struct step *s, const struct v
         text = planning_explain_drain_policy_conflict(needs->planning, state, body);
     if (text != NULL) {
         e->disagreed = 0; /* the waiting plan is judged separately */
-    } else if (moved_lately(needs, s, state, body, &moved)) {
+    } else if (moved_lately(needs, s, view, state, body, &moved)) {
         msec cooldown = MAX(cooldown_time(needs, body->policy), (msec)LEADER_SEEN_MS);
         text = xasprintf("%s %s less than %d s ago", moved->vm, describe_past(moved->type),
                          (int)(cooldown / 1000));

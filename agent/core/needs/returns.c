@@ -25,13 +25,29 @@ const struct plan *needs_find_plan_delaying_return(const struct state *state, co
     return NULL;
 }
 
+/* A return that has ended is not repeated at once, as it may have left VMs that cannot return. */
+static bool is_settled(const struct view *view, const struct plan *p)
+{
+    if (p->state != SKEIN__PLAN_STATE__PLAN_SUCCEEDED || work_kind_of(p->body) == WORK_RESTORE)
+        return false;
+    for (const struct plan_move *m = p->body->moves; m < p->body->moves + p->body->n_moves; m++) {
+        const struct view_host *host;
+        if (m->type != PLAN_MIGRATE || view_vm(view, m->uuid, &host) == NULL)
+            return false;
+        if (!text_is(host->name, m->to))
+            return false;
+    }
+    return true;
+}
+
 /* Is there a plan already that brings VMs home to this host? Or did one that touches it end just
  * now, so that hosts have yet to tell where their VMs are? */
-static bool returning(const struct step *s, const struct state *state, const char *host)
+static bool returning(const struct step *s, const struct view *view, const struct state *state,
+                      const char *host)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, state)
         if (plan_state_ended(p->state) && is_within(s->now.wall, p->changed_at, LEADER_SEEN_MS) &&
-            touches(p, host))
+            touches(p, host) && !is_settled(view, p))
             return true;
     return needs_find_plan_delaying_return(state, host) != NULL;
 }
@@ -98,7 +114,7 @@ const json_t *needs_find_failed_return(const struct needs *needs, const Skein__H
 static msec plan_return(struct needs_pass *pass, const struct need *need)
 {
     const Skein__HostAdmin *host = need->subject;
-    if (!needs_can_plan_request(pass) || returning(pass->s, pass->state, host->host))
+    if (!needs_can_plan_request(pass) || returning(pass->s, pass->view, pass->state, host->host))
         return NEED_KEEPS_TURN;
     note_attempt(pass, host);
     needs_plan_request(pass, need, host->vote->person, return_request(pass->s, host));

@@ -94,6 +94,9 @@ static const struct command_member no_members[] = {{0}};
 #define VM_UUID TEXT("uuid", "The VM's UUID.", REQUIRED, .max = UUID_SIZE - 1, .format = &uuid)
 #define VM TEXT("vm", "The VM's name, for messages.", .max = NAME_BYTES), VM_UUID
 #define DURATION(limit) COUNT("seconds", limit, "The duration, counted from issued_at.", REQUIRED, .min = 1)
+#define EXPECTED \
+    TEXT("expected", "The revision from POST /v1/commands/check. The command is refused if its subject has changed since.", \
+         .max = DIGEST_BYTES)
 #define WINDOWS(limit) \
     TEXTS("windows", "Time windows such as \"mon-fri 22:00-06:00\", in UTC or followed by an offset.", \
           .max = (limit), .format = &time_window)
@@ -192,6 +195,8 @@ MEMBERS(order_members,
     WINDOWS(ORDER_WINDOWS_MAX),
     FLAG("rollback", "Also approve rollbacks of the plans."),
     TEXT("alerts_from", "The user whose alerts the policy receives.", .max = ORDER_BYTES(alerts_from)),
+    FLAG("activate", "Also activate this version, and switch the policy on. Send the source of a new version beside the payload."),
+    EXPECTED,
     FLAG("until_revoked", "The order does not expire, and expires_at must be 9999-12-31T23:59:59Z."));
 
 MEMBERS(order_remove_members,
@@ -246,10 +251,11 @@ MEMBERS(freeze_members,
 
 MEMBERS(unfreeze_members, TEXT("freeze", "The freeze's ID (default: all).", .max = DIGEST_BYTES));
 
-MEMBERS(hold_members, VM, DURATION(ADMIN_HOLD_MAX_S));
+MEMBERS(hold_members, VM, DURATION(ADMIN_HOLD_MAX_S), EXPECTED);
 
 MEMBERS(release_all_members,
     VM,
+    EXPECTED,
     COUNT("seconds", ADMIN_HOLD_MAX_S, "How long the release is stored (at least one day)."),
     TEXT("metadata_until", "The end of the hold in the VM's metadata.", .format = &date_time));
 
@@ -262,6 +268,7 @@ MEMBERS(except_members,
 /* ---- policies ---- */
 
 #define POLICY_VERSION \
+    EXPECTED, \
     TEXT("policy", "The policy's name.", REQUIRED, .max = LIBRARY_NAME_SIZE - 1, .format = &policy_name), \
     TEXT("digest", "The hexadecimal SHA-256 of the text skein.policy/1, a NUL byte and the source.", \
          REQUIRED, .max = DIGEST_BYTES, .format = &digest)
@@ -280,7 +287,11 @@ MEMBERS(policy_revert_members,
 
 MEMBERS(policy_switch_members,
     TEXT("policy", "The name of a stored policy.", REQUIRED, .max = LIBRARY_NAME_SIZE - 1),
-    TEXT("to", "The new state. An operator cannot switch a policy on.", REQUIRED, .choices = "on off shadow"));
+    TEXT("to", "The new state. manual is like on, but also ends the policy's standing orders. An operator cannot switch a policy on.",
+         REQUIRED, .choices = "on manual off shadow"),
+    TEXT("digest", "First activate this version, which requires the admin role, or with the state shadow, make it the shadow version. "
+         "Send the source of a new version beside the payload.", .max = DIGEST_BYTES, .format = &digest),
+    EXPECTED);
 
 /* ---- placement rules ---- */
 
@@ -314,10 +325,12 @@ MEMBERS(rule_add_members, RULE);
 
 MEMBERS(rule_set_members,
     RULE,
+    EXPECTED,
     TEXT("suspend", "Suspend the rule, or make it a preference.", .choices = "off should"),
     COUNT("seconds", RULEBOOK_SUSPEND_MAX_S, "With suspend: its duration (default: no end)."));
 
 MEMBERS(rule_remove_members,
+    EXPECTED,
     TEXT("rule", "The rule's name.", REQUIRED, .max = RULEBOOK_NAME_SIZE - 1, .format = &rule_name));
 
 /* ---- join tokens ---- */
@@ -366,6 +379,7 @@ MEMBERS(ha_enable_members,
     TEXTS("fencers", "The hosts that may fence.", .max = 16, .item_max = NAME_BYTES),
     COUNT("fence_timeout_s", 3600, "How long a running host must be unreachable before it is fenced."),
     COUNT("fences_per_hour", 100, "The hourly limit of fenced hosts (default: 1)."),
+    EXPECTED,
     FLAG("power_on", "Switch a fenced host on again."));
 
 MEMBERS(ha_confirm_members,
@@ -397,6 +411,7 @@ MEMBERS(alarm_acknowledge_members,
     COUNT("extent", INT32_MAX, "The finding's extent, if it has one. The alarm returns above this value."));
 
 MEMBERS(config_set_members,
+    EXPECTED,
     OBJECT("values", "A string for each key, or null to remove it. A tag has the key tag.host.NAME/KEY "
            "or tag.vm.UUID/KEY. All other keys require the admin role.", REQUIRED,
            .reader_checks = "'minProperties': 1, 'propertyNames': {'minLength': 1, 'maxLength': 255, " ONE_LINE "}, "

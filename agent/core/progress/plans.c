@@ -22,6 +22,11 @@ static void describe_end(const struct plan *p, struct progress *ret)
     for (size_t i = 0; i < ARRAY_SIZE(ends); i++)
         if (ends[i].state == p->state)
             code = ends[i].code;
+    /* The reason of a user's decision begins with the state, as in "REJECTED by anna". */
+    if (starts_with(p->reason, plan_state_name(p->state))) {
+        progress_set_for_plan(ret, code, p, "plan %s ended as %s", p->body->id, p->reason);
+        return;
+    }
     progress_set_for_plan(ret, code, p, "plan %s ended as %s%s%s", p->body->id,
                           plan_state_name(p->state), p->reason[0] != '\0' ? ": " : "", p->reason);
 }

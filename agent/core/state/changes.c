@@ -82,7 +82,7 @@ json_t *changes_read_values(const struct state *st, const struct trust_command *
             json_put_string(values, key, settings_get(st->settings, key));
     } else if (starts_with(type, "rule-")) {
         read_rule(st, text_or(c->command, "rule.name", text_of(c->command, "rule")), values);
-    } else if (starts_with(type, "policy-")) {
+    } else if (starts_with(type, "policy-") || json_path_is_true(c->command, "activate")) {
         read_policy(st, text_of(c->command, "policy"), values);
     }
     return values;

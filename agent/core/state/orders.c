@@ -45,14 +45,20 @@ static size_t forget_expired(struct state *st)
 }
 
 /* After a user has added or removed an order, earlier expiries of that policy are not reported. */
-static void forget_expired_of(struct state *st, const struct order *changed)
+void state_forget_expired_orders(struct state *st, const char *policy)
 {
     struct order o;
     struct err err;
-    for (size_t i = st->n_orders; changed->rolled[0] == '\0' && i-- > 0;)
+    for (size_t i = st->n_orders; i-- > 0;)
         if (has_expired(st, i) && state_read_order(st->orders[i], &o, &err) == 0 &&
-            strcmp(o.policy, changed->policy) == 0)
+            strcmp(o.policy, policy) == 0)
             messages_remove(st->orders, &st->n_orders, i);
+}
+
+static void forget_expired_of(struct state *st, const struct order *changed)
+{
+    if (changed->rolled[0] == '\0')
+        state_forget_expired_orders(st, changed->policy);
 }
 
 /* The order that the new one replaces, or NULL. */

@@ -109,6 +109,7 @@ int state_apply_order(struct state *st, const struct gate_vote *v, const json_t 
                       const ProtobufCBinaryData *envelope, struct err *err);
 int state_apply_order_remove(struct state *st, const struct gate_vote *v, struct err *err);
 int state_apply_order_use(struct state *st, const Skein__OrderUse *use, struct err *err);
+void state_forget_expired_orders(struct state *st, const char *policy);
 void state_drop_order(struct state *st, const char *id); /* if there is such a one */
 /* Removes the site drains that would undo a rollback of this plan. The ID may be NULL. */
 void state_pause_site_drains(struct state *st, const char *rolled_back);

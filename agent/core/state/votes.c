@@ -5,7 +5,9 @@
 #include "agent/core/orders/tags.h"
 #include "agent/core/state/changes.h"
 #include "agent/core/state/hosts.h"
+#include "agent/core/state/policy_level.h"
 #include "agent/core/state/replay_list.h"
+#include "agent/core/state/revision.h"
 #include "agent/core/state/scheduled_drains.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/base/shell.h"
@@ -469,6 +471,8 @@ static int apply_plan_command(struct state *st, const struct trust_command *c,
     if (gate_command(c, &v, err) < 0)
         return -(int)err->code;
     set_text(st->last.plan, sizeof st->last.plan, v.plan);
+    if (v.verb == GATE_ORDER && json_path_is_true(c->command, "activate"))
+        return policy_level_apply_auto(st, &v, c->command, put, err);
     if (v.verb == GATE_ORDER)
         return state_apply_order(st, &v, c->command, &put->envelope, err);
     if (v.verb == GATE_ORDER_REMOVE)
@@ -558,8 +562,11 @@ static int apply_policy(struct state *st, const struct trust_command *t,
                         const Skein__EnvelopePut *put, struct err *err)
 {
     _cleanup_(library_command_done) struct library_command c = {0};
-    if (library_read(t, &c, err) < 0 ||
-        library_apply(st->library, &c, &put->envelope, st->last.at, err) < 0)
+    if (library_read(t, &c, err) < 0)
+        return -(int)err->code;
+    if (c.verb == LIBRARY_SWITCH)
+        return policy_level_apply_switch(st, &c, put, err);
+    if (library_apply(st->library, &c, &put->envelope, st->last.at, err) < 0)
         return -(int)err->code;
     note_applied(st, STATE_POLICY, c.policy, c.reason);
     st->last.policy = c.verb;
@@ -646,6 +653,9 @@ static int apply_command(struct state *st, const struct trust_command *c,
                  json_string_value(json_object_get(c->command, "plan")));
         return -(int)err->code;
     }
+    if (policy_level_check_version(st, c->command, err) < 0 ||
+        revision_check(st, c->command, st->last.at, err) < 0)
+        return -(int)err->code;
     return apply_functions[family](st, c, put, err);
 }
 

@@ -152,7 +152,7 @@ class Generator:
         subjects = [f"host.{host}" for host in HOSTS] + [f"vm.{uuid}" for uuid in self.vms]
         version = self.draw_version(name)
         known = {
-            "type": kind, "cluster": None, "reason": None, "seconds": None, "until_revoked": True,
+            "type": kind, "cluster": None, "reason": None, "seconds": None, "expected": None, "until_revoked": True,
             "name": name, "policy": name, "policy_digest": (record.get("active") or version)["digest"],
             "order": record.get("automation", {}).get("order", "0"), "moves_per_hour": self.random.randint(1, 99),
             "rule": name if kind == "rule-remove" else self.draw_rule(name), "alerts_from": "viewer",
@@ -162,6 +162,8 @@ class Generator:
         if kind == "policy-revert":
             known["shadow"] = self.random.random() < 0.5
             known["digest"] = (record.get("shadow" if known["shadow"] else "active") or version)["digest"]
+        if kind == "policy-switch":
+            known["digest"] = self.random.choice([None, (record.get("shadow") or version)["digest"]])
         lists = {"hosts": HOSTS, "fencers": HOSTS, "windows": WINDOWS, "classes": ["emergency", "optimise"],
                  "tags": ["tier=gold", "critical"]}
         return known | {key: self.random.sample(items, self.random.randrange(3)) for key, items in lists.items()}

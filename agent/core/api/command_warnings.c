@@ -1,0 +1,239 @@
+#include "agent/core/api/command_warnings.h"
+
+#include "agent/core/api/selection.h"
+#include "agent/core/api/warnings.h"
+#include "agent/core/fleet/reports.h"
+#include "agent/core/orders/tags.h"
+#include "agent/core/state/policy_level.h"
+#include "planner/core/model/tag_values.h"
+#include "proto/canon.h"
+
+struct preview {
+    const struct api_context *c;
+    const struct trust_command *t;
+    const json_t *command;
+    msec now;
+    json_t *warnings;
+};
+
+static bool is_foreign(const struct preview *p, const Skein__Vote *vote)
+{
+    return vote != NULL && strcmp(vote->person, p->t->person) != 0;
+}
+
+static void warn_of_replacement(const struct preview *p, const char *what, const Skein__Vote *vote)
+{
+    if (is_foreign(p, vote))
+        api_warn(p->warnings, WARNING_REPLACES, "this replaces %s, which %s set at %s%s%s", what,
+                 vote->person, TIME_TEXT((msec)vote->at_ms / 1000 * 1000),
+                 is_nonempty(vote->reason) ? ": " : "", or_empty(vote->reason));
+}
+
+/* ---- settings and tags ---- */
+
+static void check_tag(const struct preview *p, const struct tag_key *tag, const char *value)
+{
+    struct err doubt;
+    if (tag_key_check_spelling(tag->kind, tag->key, &doubt) < 0)
+        api_warn(p->warnings, WARNING_NO_EFFECT, "%s", doubt.msg);
+    if (strcmp(tag->key, "standby") == 0 && strcasecmp(value, "never") != 0 &&
+        strcasecmp(value, "keep") != 0)
+        api_warn(p->warnings, WARNING_NO_EFFECT,
+                 "this value has no effect; standby=never keeps a host awake, and standby=keep "
+                 "keeps it in standby");
+}
+
+/* A setting's value can be a secret, so only tags are quoted. */
+static void check_settings(const struct preview *p)
+{
+    const struct settings *settings = state_settings(p->c->state);
+    JSON_EACH_MEMBER (key, value, settings_command_values(p->t)) {
+        const char *old = settings_get(settings, key);
+        struct tag_key tag;
+        bool is_tag = tag_setting_parse(key, &tag);
+        if (is_tag && json_is_string(value))
+            check_tag(p, &tag, json_string_value(value));
+        if (old == NULL || (is_tag && text_is(json_string_value(value), old)))
+            continue;
+        _cleanup_(freep) char *what =
+            is_tag ? xasprintf("the tag %s=%s", tag.key, old) : xasprintf("the value of %s", key);
+        warn_of_replacement(p, what, settings_vote(settings, key));
+    }
+}
+
+/* ---- holds, freezes and hosts ---- */
+
+static msec end_of_command(const struct preview *p)
+{
+    return p->now + json_integer_at_path(p->command, "seconds") * 1000;
+}
+
+static void check_hold(const struct preview *p)
+{
+    const Skein__Hold *old =
+        admin_hold(state_admin(p->c->state), text_of(p->command, "uuid"), p->now);
+    if (old == NULL)
+        return;
+    const char *until = TIME_TEXT((msec)old->until_ms / 1000 * 1000);
+    if (is_foreign(p, old->vote)) {
+        _cleanup_(freep) char *what = xasprintf("the hold of %s until %s", old->vm, until);
+        warn_of_replacement(p, what, old->vote);
+    } else if (json_path_equals(p->command, "type", "hold") &&
+               end_of_command(p) < (msec)old->until_ms) {
+        api_warn(p->warnings, WARNING_SHORTENS_HOLD,
+                 "this shortens your hold of %s, which lasts until %s", old->vm, until);
+    }
+}
+
+static void check_freeze(const struct preview *p)
+{
+    const Skein__Freeze *freeze = admin_freeze(state_admin(p->c->state), p->now);
+    if (freeze != NULL)
+        api_warn(p->warnings, WARNING_ALREADY_FROZEN,
+                 "%s has already frozen the cluster until %s, and this adds a second freeze",
+                 freeze->vote->person, TIME_TEXT((msec)freeze->until_ms / 1000 * 1000));
+}
+
+static void check_maintenance(const struct preview *p)
+{
+    const struct api_context *c = p->c;
+    JSON_EACH (item, json_at(p->command, "hosts")) {
+        const char *host = json_string_value(item);
+        enum host_condition condition = reports_judge_by_name(c->view, c->state, c->step, host);
+        if (condition == CONDITION_UNREACHABLE || condition == CONDITION_OFF)
+            api_warn(p->warnings, WARNING_HOST_DOWN,
+                     "%s is down, and will still be in maintenance mode when it returns", host);
+    }
+}
+
+/* ---- selectors ---- */
+
+static size_t count_vms(const struct preview *p, const json_t *selectors, size_t limit)
+{
+    _cleanup_json_ json_t *vms = selection_list_vms(p->c, selectors, limit);
+    return json_array_size(vms);
+}
+
+/* VMs may be tagged later, so an unused tag is no error. */
+static void check_consent(const struct preview *p)
+{
+    JSON_EACH (tag, json_at(p->command, "tags")) {
+        _cleanup_json_ json_t *selectors = json_pack("[O]", tag);
+        if (count_vms(p, selectors, 1) == 0)
+            api_warn(p->warnings, WARNING_NO_MATCH, "no VM has the tag %s", json_string_value(tag));
+    }
+    warn_of_replacement(p, "the options of high availability",
+                        ha_consent_vote(state_ha(p->c->state)));
+}
+
+static void check_rule(const struct preview *p)
+{
+    const json_t *rule = json_at(p->command, "rule");
+    const char *name = text_or(rule, "name", text_of(p->command, "rule"));
+    const Skein__Rule *old = rulebook_find_rule(state_rulebook(p->c->state), name);
+    _cleanup_(freep) char *what = xasprintf("the rule %s", name);
+    if (old != NULL)
+        warn_of_replacement(p, what, old->vote);
+
+    _cleanup_json_ json_t *selectors = json_array();
+    JSON_EACH_MEMBER (key, value, json_at(rule, "select"))
+        json_array_append_new(selectors,
+                              json_sprintf("%s=%s", key, or_empty(json_string_value(value))));
+    size_t n_vms = json_array_size(json_at(rule, "vms"));
+    if (json_array_size(selectors) > 0)
+        n_vms = count_vms(p, selectors, 2);
+    _cleanup_(freep) char *tags = json_join(selectors, ", ");
+    if (n_vms == 0 && tags[0] != '\0')
+        api_warn(p->warnings, WARNING_NO_MATCH, "no VM has the tags %s", tags);
+    if (n_vms == 1 && ends_with(text_of(rule, "type"), "affinity"))
+        api_warn(p->warnings, WARNING_NO_EFFECT, "the rule has only one VM, so it has no effect");
+}
+
+/* ---- policies ---- */
+
+static void check_activation(const struct preview *p, const char *policy, const char *digest)
+{
+    const struct library *library = state_library(p->c->state);
+    const Skein__PolicyRecord *r = library_find(library, policy);
+    const Skein__PolicyVersion *trial = r != NULL ? r->shadow : NULL;
+    if (trial != NULL && text_is(digest, trial->digest) && is_foreign(p, trial->vote))
+        api_warn(p->warnings, WARNING_FOREIGN_VERSION,
+                 "this activates version %.12s of %s, which %s has put into shadow mode", digest,
+                 policy, trial->vote->person);
+    if (library_get_policy_pause_command(library) != NULL)
+        api_warn(p->warnings, WARNING_POLICIES_PAUSED, "all policies are paused");
+}
+
+static void check_order(const struct preview *p)
+{
+    const char *policy = text_of(p->command, "policy");
+    if (json_path_is_true(p->command, "activate"))
+        check_activation(p, policy, text_of(p->command, "policy_digest"));
+    _cleanup_json_ json_t *before = policy_level_get_limits(p->c->state, policy, p->now),
+                          *after = policy_level_pick_limits(p->command);
+    _cleanup_(freep) char *what = xasprintf("the limits of %s", policy);
+    if (json_path_is_true(p->command, "until_revoked") && !json_equal(before, after))
+        warn_of_replacement(p, what, policy_level_find_order(p->c->state, policy, p->now));
+}
+
+static void check_switch(const struct preview *p)
+{
+    const char *policy = text_of(p->command, "policy"), *to = text_or(p->command, "to", "on");
+    const char *digest = text_at(p->command, "digest");
+    bool stops = strcmp(to, "off") == 0 || strcmp(to, "shadow") == 0;
+    if (!stops)
+        check_activation(p, policy, digest);
+    if (stops && (p->t->roles & BY_APPROVER) == 0 &&
+        library_is_on(state_library(p->c->state), policy))
+        api_warn(p->warnings, WARNING_CANNOT_UNDO,
+                 "only an approver or an admin can switch %s on again", policy);
+
+    const Skein__Vote *order = policy_level_find_order(p->c->state, policy, p->now);
+    struct order terms;
+    if (digest == NULL || strcmp(to, "on") != 0 || order == NULL)
+        return;
+    if (policy_level_is_order_of(order, policy, p->now, &terms) && terms.moves_per_hour > 0 &&
+        strcmp(terms.policy_digest, digest) != 0)
+        api_warn(p->warnings, WARNING_SUSPENDS_AUTOMATION,
+                 "the standing order of %s does not cover this version, so the plans of %s will "
+                 "need approval",
+                 order->person, policy);
+}
+
+/* ---- plans ---- */
+
+static void check_rejection(const struct preview *p)
+{
+    const struct plan *plan = state_plan(p->c->state, text_of(p->command, "plan"));
+    if (plan == NULL || strcmp(plan->body->class, "drain") != 0)
+        return;
+    for (size_t i = 0; i < plan->body->n_moves; i++) {
+        const char *host = plan->body->moves[i].from;
+        if (admin_drains(state_admin(p->c->state), host))
+            api_warn(p->warnings, WARNING_DRAIN_CONTINUES,
+                     "%s is still being drained, so Skein will propose another plan", host);
+    }
+}
+
+json_t *command_list_warnings(const struct api_context *c, const struct trust_command *t)
+{
+    static const struct {
+        const char *type;
+        void (*check)(const struct preview *p);
+    } checks[] = {
+        {SETTINGS_VERB, check_settings},  {"hold", check_hold},
+        {"release", check_hold},          {"release-all", check_hold},
+        {"freeze", check_freeze},         {"maintenance", check_maintenance},
+        {"ha-enable", check_consent},     {"rule-add", check_rule},
+        {"rule-set", check_rule},         {"rule-remove", check_rule},
+        {"order", check_order},           {"policy-switch", check_switch},
+        {"policy-promote", check_switch}, {"reject", check_rejection},
+        {"cancel", check_rejection},
+    };
+
+    const struct preview p = {c, t, t->command, c->step->now.wall, json_array()};
+    for (size_t i = 0; i < ARRAY_SIZE(checks); i++)
+        if (text_is(command_type(t), checks[i].type))
+            checks[i].check(&p);
+    return p.warnings;
+}
