@@ -14,10 +14,21 @@ int command_check(const struct cli *cli, json_t *user, json_t *command, json_t *
 /* Returns true if the signer may send the command, and it would change nothing. After any doubt or
  * error the result is false, so that the caller sends the command and gets the usual response. */
 bool command_is_unchanged(const struct cli *cli, const struct signer *signer, json_t *command);
+/* Prints the warnings of the leader's preview, asks a user at a terminal, and makes the command
+ * expect the previewed state. Returns 1 if the command should be sent, 0 if it would change
+ * nothing, or ERR_CANCELLED. */
+int command_preview(const struct cli *cli, const struct signer *signer, json_t *command,
+                    struct err *err);
 /* Returns a new response with "changed": false, in place of that of an unchanged command. */
 json_t *command_unchanged_response(const struct signer *signer, const json_t *command);
-/* Like sign_post(), but signs nothing for an unchanged command. See "changed" in *ret. */
+/* Like sign_post(), but after command_preview(). See "changed" in *ret. */
 int command_post_if_changed(const struct cli *cli, const struct signer *signer, json_t *command,
                             const char *path, json_t **ret, struct err *err);
+/* The same, and sends the source of the policy version that the command names. It may be NULL. */
+int command_post_with_source(const struct cli *cli, const struct signer *signer, json_t *command,
+                             json_t *source, const char *path, json_t **ret, struct err *err);
+/* Like sign_command(), but after command_preview(). */
+int sign_previewed(const struct cli *cli, const struct sign_args *args, json_t *command,
+                   const char *path, json_t **ret, struct err *err);
 
 #endif

@@ -223,6 +223,7 @@ int progress_watch_wait(struct progress_watch *w, struct wait_loop loop, struct 
 {
     loop.arg = w;
     loop.notices = w->to;
+    loop.is_prompt = true;
     w->code_since = 0;
     return wait_run(&loop, look, err);
 }

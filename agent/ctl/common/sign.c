@@ -29,6 +29,7 @@ struct signer {
     const char *reason; /* borrowed */
     msec lifetime, backdate;
     bool is_lifetime_fixed; /* by --lifetime */
+    bool may_ask;           /* there is a terminal, and no --yes */
 };
 
 static const char *or_environment(const char *option, const char *variable)
@@ -164,6 +165,7 @@ static int open_signer(const struct cli *cli, const struct cluster *known,
     s->identity = s->loaded;
     inspect_certificate(s);
     s->reason = args->reason;
+    s->may_ask = !args->yes && isatty(STDIN_FILENO);
     s->lifetime = (msec)seconds * 1000;
     s->is_lifetime_fixed = args->lifetime != NULL;
     s->backdate = (msec)args->backdate * 1000;
@@ -212,6 +214,11 @@ const char *sign_name(const struct signer *signer)
 const char *sign_key_digest(const struct signer *signer)
 {
     return signer->key_digest;
+}
+
+bool sign_may_ask(const struct signer *signer)
+{
+    return signer->may_ask;
 }
 
 msec sign_get_lifetime(const struct signer *signer, msec needed)
@@ -297,6 +304,15 @@ int sign_post_for(const struct cli *cli, const struct signer *signer, msec neede
     return rc < 0 ? rc : sign_post_signed_command(cli, path, envelope, ret, err);
 }
 
+void sign_print_conflict(const struct cli *cli, const struct err *err)
+{
+    if (cli->format != CLI_JSON || (err->code != ERR_EXISTS && err->code != ERR_CONFLICT))
+        return;
+    _cleanup_json_ json_t *result = json_pack("{s:b, s:{s:s, s:s}}", "changed", false, "error",
+                                              "code", err_name(err->code), "message", err->msg);
+    cli_print_json(result);
+}
+
 int sign_command(const struct cli *cli, const struct sign_args *args, json_t *command,
                  const char *path, json_t **ret, struct err *err)
 {
@@ -307,11 +323,8 @@ int sign_command(const struct cli *cli, const struct sign_args *args, json_t *co
         return rc;
     }
     rc = sign_post(cli, signer, command, path, ret, err);
-    if ((rc == -ERR_EXISTS || rc == -ERR_CONFLICT) && cli->format == CLI_JSON) {
-        _cleanup_json_ json_t *result = json_pack("{s:b, s:{s:s, s:s}}", "changed", false, "error",
-                                                  "code", err_name(err->code), "message", err->msg);
-        cli_print_json(result);
-    }
+    if (rc < 0)
+        sign_print_conflict(cli, err);
     return rc;
 }
 

@@ -64,6 +64,8 @@ DEFINE_CLEANUP(struct signer, sign_close)
 const char *sign_name(const struct signer *signer);       /* as the certificate says it */
 const char *sign_key_digest(const struct signer *signer); /* as the roster has it */
 const char *sign_cluster(const struct signer *signer);    /* the name of the cluster it signs for */
+/* Returns true if the user is at a terminal, and has not given --yes. */
+bool sign_may_ask(const struct signer *signer);
 
 /* Adds the reason to command (a type with its fields; taken) and signs it: the envelope, to be
  * freed. */
@@ -85,6 +87,8 @@ int sign_post_for(const struct cli *cli, const struct signer *signer, msec neede
 /* Prints the lifetime of an approval, and warns if the work is forecast to take longer. */
 void sign_print_lifetime(FILE *to, const struct signer *signer, msec needed, msec forecast);
 
+/* With -o json, prints "changed": false for a command that the cluster's state has refused. */
+void sign_print_conflict(const struct cli *cli, const struct err *err);
 /* sign_open and sign_post at once, for commands that sign one thing. Takes command. */
 int sign_command(const struct cli *cli, const struct sign_args *args, json_t *command,
                  const char *path, json_t **ret, struct err *err);

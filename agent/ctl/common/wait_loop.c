@@ -113,6 +113,16 @@ static void print_outage(const struct wait_loop *loop, const struct err *err, st
     fflush(loop->notices);
 }
 
+/* A prompt wait takes at most a tenth of the agent's time, however large the work is. */
+static msec choose_pause(const struct wait_loop *loop, int result, msec look_time)
+{
+    if (loop->interval != 0)
+        return loop->interval;
+    if (!loop->is_prompt || result < 0)
+        return WAIT_INTERVAL_MS;
+    return MIN(MAX(10 * look_time, (msec)WAIT_SHORT_INTERVAL_MS), (msec)WAIT_INTERVAL_MS);
+}
+
 static int repeat(struct wait_loop *loop, wait_look *look, struct err *err)
 {
     const struct wait_clock *clock = loop->clock != NULL ? loop->clock : &monotonic_clock;
@@ -145,7 +155,7 @@ static int repeat(struct wait_loop *loop, wait_look *look, struct err *err)
             answered = now;
             printed = (struct err){0};
         }
-        msec pause = loop->interval != 0 ? loop->interval : WAIT_INTERVAL_MS;
+        msec pause = choose_pause(loop, result, now - began - loop->elapsed);
         clock->sleep(loop->limit > 0 ? MIN(pause, began + loop->limit - now) : pause);
     }
 }

@@ -30,9 +30,11 @@ struct wait_clock {
 
 /* Every member has a default. A look may change `limit` and `interval`. */
 struct wait_loop {
-    void *arg;        /* for the look */
-    msec limit;       /* of the whole wait; 0: none */
-    msec interval;    /* between two looks; 0: WAIT_INTERVAL_MS */
+    void *arg;     /* for the look */
+    msec limit;    /* of the whole wait; 0: none */
+    msec interval; /* between two looks; 0: WAIT_INTERVAL_MS */
+    /* Looks at WAIT_SHORT_INTERVAL_MS instead, while the agent answers quickly. */
+    bool is_prompt;
     msec outage;      /* how long requests may fail in a row; 0: WAIT_OUTAGE_MS */
     unsigned retried; /* the errors that are an outage; 0: WAIT_OUTAGE_CODES */
     FILE *notices;    /* receives a line for each cause of an outage; NULL: nothing is printed */

@@ -241,7 +241,9 @@ static int change(const struct cli *cli, const struct sign_args *sign, json_t *v
         return rc;
     _cleanup_json_ json_t *command =
         json_pack("{s:s, s:O}", "type", "config-set", "values", values);
-    if (command_is_unchanged(cli, signer, command))
+    if ((rc = command_preview(cli, signer, command, err)) < 0)
+        return rc;
+    if (rc == 0)
         return report_unchanged(cli, signer, command);
     if ((rc = sign_seal(signer, json_incref(command), &envelope, err)) < 0)
         return rc;

@@ -111,8 +111,22 @@ static void prefer_stored_version(const struct config_reader *r, const char *nam
     }
 }
 
+/* Returns true if the code and the parameters give the stored version, which needs no check. */
+static bool is_stored(const json_t *stored, const struct policy_version *v,
+                      const struct policy_params *params)
+{
+    _cleanup_(freep) char *source = NULL;
+    char digest[HASH_HEX_SIZE];
+    size_t len = v->len;
+    if (params->all != NULL &&
+        settings_write(v->source, v->len, params->all, &source, &len, &(struct err){0}) < 0)
+        return false;
+    settings_digest(source != NULL ? source : v->source, len, digest);
+    return json_path_equals(stored, "digest", digest);
+}
+
 static int read_version(struct config_reader *r, const char *name, const json_t *mapping,
-                        const json_t *kept, json_t **ret)
+                        const json_t *kept, bool needs_class, json_t **ret)
 {
     _cleanup_(policy_version_done) struct policy_version v = {0};
     _cleanup_(policy_params_done) struct policy_params params = {0};
@@ -126,6 +140,10 @@ static int read_version(struct config_reader *r, const char *name, const json_t 
     r->line = code_line;
     if (keep_params(r, kept, &params, texts) < 0)
         return -(int)r->err->code;
+    if (!needs_class && is_stored(kept, &v, &params)) {
+        *ret = json_copy(json_unconst(kept));
+        return 0;
+    }
     if (policy_version_check(text_or(mapping, "file", name), &params, &v, r->err) < 0) {
         enter_named_param(r, json_at(mapping, "params"));
         bool may_concern_kept = r->line == code_line && json_array_size(texts) > n_given;
@@ -182,7 +200,7 @@ static int read_shadow(struct config_reader *r, const char *name, const json_t *
         return 0;
     }
     if (reader_check_mapping(r, mapping, "shadow", keys) < 0 ||
-        read_version(r, name, mapping, kept, ret) < 0)
+        read_version(r, name, mapping, kept, false, ret) < 0)
         return -(int)r->err->code;
     if (json_path_equals(*ret, "digest", text_of(version, "digest")))
         return err_set(r->err, ERR_INVALID, "the shadow version of %s equals its main version",
@@ -203,9 +221,16 @@ int reader_read_policy(struct config_reader *r, const char *name, const json_t *
     }
     if (reader_begin_item(r, CONFIG_POLICY, name) < 0 ||
         reader_check_mapping(r, mapping, name, keys) < 0 ||
-        read_version(r, name, mapping, find_kept_version(r, name, "main"), &version) < 0 ||
         reader_get_text(r, mapping, "mode", &mode) < 0)
         return -(int)r->err->code;
+    /* The class decides the default limit of a new standing order, and only loading reveals it. */
+    bool needs_class =
+        text_is(mode, "auto") && configuration_find_order(r->live->orders, name) == NULL;
+    size_t mode_line = r->line;
+    if (read_version(r, name, mapping, find_kept_version(r, name, "main"), needs_class, &version) <
+        0)
+        return -(int)r->err->code;
+    r->line = mode_line;
     if (strcasecmp(mode, "false") == 0) /* YAML 1.1 tools, such as Ansible, rewrite "off" */
         mode = "off";
     if (!texts_contain(modes, mode))

@@ -16,16 +16,8 @@ struct subject {
     const json_t *holds;     /* the holds of all VMs */
 };
 
-/* Returns true if the leader requested this start, after a failure or a cluster shutdown. */
-static bool is_restart(const json_t *start)
-{
-    return json_path_equals(start, "person", "planner");
-}
-
 static void say_place(struct why *w, const struct subject *s)
 {
-    _cleanup_json_ json_t *moved = why_find_last_event(w, "vm", s->uuid, "migrate");
-    _cleanup_json_ json_t *started = why_find_last_event(w, "vm", s->uuid, "start");
     const char *state = text_or(s->vm, "availability", text_or(s->vm, "state", "unknown"));
     _cleanup_json_ json_t *hosts = fetch_optional(w->cli, "/v1/hosts");
     char load[WHY_LOAD_SIZE];
@@ -33,14 +25,10 @@ static void say_place(struct why *w, const struct subject *s)
         json_find_object_by_string(json_at(hosts, "hosts"), "name", text_of(s->vm, "host")), load);
     why_add_line(w, "%s (%s) is on %s, which has %s.", s->name, state, text_or(s->vm, "host", "?"),
                  load);
-    bool moved_last = strcmp(text_of(moved, "at"), text_of(started, "at")) > 0;
-    if (started != NULL && (!moved_last || is_restart(started)))
-        why_add_line(w, "%s it on %s at %.19sZ: %s",
-                     is_restart(started) ? "Skein restarted" : "Skein started",
-                     text_of(started, "host"), text_of(started, "at"), text_of(started, "reason"));
-    if (moved_last)
-        why_add_line(w, "It moved from %s at %.19sZ: %s", text_or(moved, "host", "another host"),
-                     text_of(moved, "at"), text_of(moved, "reason"));
+    _cleanup_(freep) char *path = xasprintf("/v1/vms/%s/why", s->uuid);
+    _cleanup_json_ json_t *history = fetch_optional(w->cli, path);
+    JSON_EACH (reason, json_at(history, "reasons"))
+        why_add_line(w, "%s", text_of(reason, "message"));
 }
 
 /* Explains what high availability does about a VM that is down or whose host is lost. */
@@ -285,16 +273,6 @@ static int say_policies(struct why *w, const struct subject *s, struct err *err)
     return 0;
 }
 
-/* Prints the last shutdown by a drain or a policy, unless Skein has started the VM since. */
-static void say_shutdown(struct why *w, const struct subject *s)
-{
-    _cleanup_json_ json_t *stopped = why_find_last_event(w, "vm", s->uuid, "shutdown");
-    _cleanup_json_ json_t *started = why_find_last_event(w, "vm", s->uuid, "start");
-    if (strcmp(text_of(stopped, "at"), text_of(started, "at")) > 0)
-        why_add_line(w, "Skein last shut it down at %.19sZ: %s", text_of(stopped, "at"),
-                     text_of(stopped, "reason"));
-}
-
 int why_explain_vm(struct why *w, const char *uuid, const char *destination, struct err *err)
 {
     _cleanup_json_ json_t *vms = NULL, *holds = NULL;
@@ -314,7 +292,6 @@ int why_explain_vm(struct why *w, const char *uuid, const char *destination, str
         return 0;
     }
     if (strcmp(text_of(vm, "state"), "stopped") == 0) {
-        say_shutdown(w, &s);
         why_add_desired_state(w, vm);
         why_add_line(w, "Policies do not move a VM that is shut off.");
         if (number_at(vm, "local_disk_mib") > 0)

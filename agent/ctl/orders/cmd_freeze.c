@@ -1,6 +1,7 @@
 /* skein freeze, unfreeze, hold, except: signed orders that something is left alone, or let off, for
  * a time. */
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/consequences.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
@@ -106,7 +107,7 @@ CLI_COMMAND(
     json_t *command = json_pack("{s:s, s:I}", "type", "freeze", "seconds", (json_int_t)seconds);
     if (a.keeps_ha)
         json_object_set_new(command, "keep_ha", json_true());
-    if (sign_command(cli, &a.sign, command, "/v1/freezes", &answer, err) < 0)
+    if (sign_previewed(cli, &a.sign, command, "/v1/freezes", &answer, err) < 0)
         return cli_failed(err);
     _cleanup_(freep) char *what = xasprintf("freeze %.12s", text_or(answer, "id", "?"));
     rc = say(cli, answer, what);
@@ -159,7 +160,7 @@ static int order_vm(const struct cli *cli, const struct sign_args *sign, json_t 
         return rc;
     json_object_set(command, "vm", json_object_get(vm, "name"));
     json_object_set(command, "uuid", json_object_get(vm, "uuid"));
-    return sign_command(cli, sign, TAKE_PTR(owned), path, ret, err);
+    return sign_previewed(cli, sign, TAKE_PTR(owned), path, ret, err);
 }
 
 /* What is for a time, or over. */

@@ -73,36 +73,6 @@ static const char enable_warning[] =
     "If you add fence devices, Skein powers off a hung host, including its unprotected VMs.\n"
     "Enable high availability?";
 
-static bool has_tag(const json_t *vms, const char *selector)
-{
-    size_t len = strcspn(selector, "=");
-    JSON_EACH (vm, vms) {
-        const json_t *tags = json_object_get(vm, "tags");
-        const char *value = json_string_value(json_object_getn(tags, selector, len));
-        if (value != NULL && (selector[len] == '\0' || strcmp(value, selector + len + 1) == 0))
-            return true;
-    }
-    return false;
-}
-
-/* VMs may be tagged later, so an unused tag is no error. */
-static void warn_of_unused_tags(const struct cli *cli, const json_t *tags)
-{
-    _cleanup_json_ json_t *answer = NULL;
-    struct err err;
-    if (json_array_size(tags) == 0 ||
-        cli_call(cli, "/v1/vms?fields=name,tags", NULL, &answer, &err) < 0)
-        return;
-    JSON_EACH (item, tags) {
-        const char *tag = json_string_value(item);
-        if (!has_tag(json_object_get(answer, "vms"), tag))
-            fprintf(
-                stderr,
-                "warning: no VM has the tag %s; check the spelling with: skein vm list -o wide\n",
-                tag);
-    }
-}
-
 /* libvirt keeps firewall rules for the networks that it forwards or isolates. */
 static bool has_libvirt_firewall(const json_t *host)
 {
@@ -195,7 +165,9 @@ static CLI_COMMAND(
     _cleanup_json_ json_t *answer = NULL;
     if (sign_open(cli, &a.sign, &signer, err) < 0)
         return cli_failed(err);
-    if (command_is_unchanged(cli, signer, command)) {
+    if ((rc = command_preview(cli, signer, command, err)) < 0)
+        return cli_failed(err);
+    if (rc == 0) {
         answer = command_unchanged_response(signer, command);
         return report(cli, answer, "High availability is enabled, and its options are unchanged.");
     }
@@ -205,7 +177,6 @@ static CLI_COMMAND(
     } else {
         warn_of_firewall_reload(cli);
     }
-    warn_of_unused_tags(cli, json_object_get(command, "tags"));
     if ((rc = sign_prompt_for_confirmation(cli, &a.sign, enable_warning)) != 0)
         return rc;
     _cleanup_(freep) char *done = xasprintf(

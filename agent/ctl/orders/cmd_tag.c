@@ -91,11 +91,6 @@ static int check_assignment(const char *key, const char *value, struct err *err)
     if (value[0] == '\0')
         return err_set(err, ERR_INVALID, "the tag %.64s has no value; to remove it, use --remove",
                        key);
-    if (strcmp(key, "standby") == 0 && strcasecmp(value, "never") != 0 &&
-        strcasecmp(value, "keep") != 0)
-        fputs("warning: this value has no effect; standby=never keeps a host awake, and "
-              "standby=keep keeps it in standby\n",
-              stderr);
     int rc = tag_check(key, value, err);
     return rc == 0 && strcmp(key, WAY_TAG) == 0 ? way_read(value, &way, err) : rc;
 }
@@ -223,9 +218,6 @@ static int change_tags(const struct cli *cli, const struct sign_args *sign, cons
             if (json_is_string(value) &&
                 tag_value_check(kind, key, json_string_value(value), err) < 0)
                 return -(int)err->code;
-            if (json_is_string(value) && subject == json_array_get(subjects, 0) &&
-                tag_key_check_spelling(kind, key, err) < 0)
-                fprintf(stderr, "warning: %s\n", err->msg);
             json_object_set(values, setting, value);
         }
     }

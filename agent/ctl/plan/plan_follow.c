@@ -201,7 +201,7 @@ int plan_follow(const struct cli *cli, const char *id, FILE *to, msec limit, jso
     _cleanup_(freep) char *continuation =
         xasprintf("the plan continues; try: %s", SHELL("skein plan show -f %s", id));
     struct wait_loop loop = {
-        .arg = &w, .limit = limit, .notices = to, .continuation = continuation};
+        .arg = &w, .limit = limit, .is_prompt = true, .notices = to, .continuation = continuation};
     int rc = wait_run(&loop, watch_plan, err);
     plan_follower_free(w.follower);
     *ret = w.last;

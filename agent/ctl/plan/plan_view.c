@@ -431,8 +431,10 @@ static void view_approvals(const struct view *v)
 }
 
 /* What whoever approves it should know. */
-static void view_differences(FILE *to, const json_t *doc)
+static void view_warnings(FILE *to, const json_t *doc)
 {
+    JSON_EACH (warning, json_at(doc, "impact.warnings"))
+        fprintf(to, "warning: %s\n", text_of(warning, "message"));
     JSON_EACH (fact, json_object_get(doc, "differs"))
         fprintf(to, "changed since the plan was made: %s\n", json_string_value(fact));
 }
@@ -493,7 +495,7 @@ static void view_plan(const struct view *v)
     plan_print_rules(to, body, "");
     plan_print_note_if_search_cut_short(to, body, "");
     view_approvals(v);
-    view_differences(to, doc);
+    view_warnings(to, doc);
     plan_print_later_plans(to, doc);
     if (v->wide)
         fprintf(to, "digest %s\n", text_or(doc, "digest", "?"));

@@ -47,7 +47,7 @@ void plan_follower_show(struct plan_follower *f, const json_t *doc);
 void plan_follower_keep_lines(struct plan_follower *f);
 void plan_follower_free(struct plan_follower *f);
 
-/* Look every second until the plan has ended, saying on `to` what changes: in place on a terminal,
+/* Look repeatedly until the plan has ended, saying on `to` what changes: in place on a terminal,
  * in plain lines elsewhere. Survives a change of planner and an agent that restarts. limit 0: as
  * long as it takes. Returns ERR_TIMEOUT if the limit came first. Even after a failure, *ret is the
  * last document, or NULL. */

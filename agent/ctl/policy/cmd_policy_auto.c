@@ -2,6 +2,7 @@
  * that lasts until it is revoked. */
 #include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/saving.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/order_limits.h"
@@ -9,6 +10,8 @@
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
+#include "proto/cluster_version.h"
+#include "proto/json_write.h"
 #include "proto/plan_classes.h"
 
 void policy_print_automation(const json_t *policy)
@@ -213,8 +216,7 @@ static bool names_file(const char *operand)
 static int switch_on(const struct cli *cli, const struct signer *signer, const json_t *record,
                      const struct policy_version *v, struct err *err)
 {
-    _cleanup_json_ json_t *all = NULL, *answer = NULL;
-    struct err ignored;
+    _cleanup_json_ json_t *answer = NULL;
     /* Drop the old shadow version, or its parameters would be used again later. */
     const char *shadow = text_of(record, "shadow.digest");
     if (v->name != NULL && strcmp(last_stage(record), "shadow") == 0 &&
@@ -227,8 +229,6 @@ static int switch_on(const struct cli *cli, const struct signer *signer, const j
     if (text_at(record, "switched.person") != NULL &&
         policy_send_automation_level_command(cli, signer, text_of(record, "name"), "on", err) < 0)
         return -(int)err->code;
-    if (cli_get(cli, "/v1/policies", &all, &ignored) == 0 && text_at(all, "paused.person") != NULL)
-        fputs("warning: all policies are paused; to end that, run: skein policy resume\n", stderr);
     return 0;
 }
 
@@ -237,6 +237,64 @@ static bool is_running(const json_t *record, const struct policy_version *v)
 {
     return text_at(record, "switched.person") == NULL &&
            (v->name == NULL || json_path_equals(record, "active.digest", v->digest));
+}
+
+/* Until the cluster has version 0.8, the voters need one command for each step of a change. */
+static bool needs_steps(const struct cli *cli)
+{
+    _cleanup_json_ json_t *status = fetch_optional(cli, "/v1/status");
+    const char *version = text_at(status, "cluster_version.version");
+    return version == NULL || text_is(version, cluster_version_name(CLUSTER_VERSION_0_7));
+}
+
+/* Sends a command that also activates the version v, if that is new. Takes command. */
+static int send_whole(const struct cli *cli, const struct signer *signer, const json_t *record,
+                      const struct policy_version *v, json_t *command, json_t **ret,
+                      struct err *err)
+{
+    bool is_new = v->name != NULL && !json_path_equals(record, "active.digest", v->digest);
+    bool is_order = json_path_equals(command, "type", "order");
+    _cleanup_json_ json_t *source = is_new ? json_stringn(v->source, v->len) : NULL;
+    if (is_new && source == NULL) {
+        json_decref(command);
+        return err_set(err, ERR_INVALID, "policy %s: the source is not UTF-8", v->name);
+    }
+    json_put_text(command, "expected", text_at(record, "revision"));
+    if (is_order)
+        json_put_flag(command, "activate", true);
+    else if (is_new)
+        json_put_string(command, "digest", v->digest);
+    int rc = command_post_with_source(cli, signer, command, source,
+                                      is_order ? "/v1/orders" : "/v1/policies", ret, err);
+    if (rc == 0 && is_new && cli->format != CLI_JSON)
+        printf("%s %.12s is active\n", v->name, v->digest);
+    return rc;
+}
+
+/* The order goes first: if the cluster refuses it, nothing has changed. Takes order. */
+static int automate_in_steps(const struct cli *cli, const struct signer *signer,
+                             const json_t *record, const struct policy_version *v, json_t *order,
+                             json_t **ret, struct err *err)
+{
+    if (command_post_if_changed(cli, signer, order, "/v1/orders", ret, err) < 0)
+        return -(int)err->code;
+    if (!json_path_equals(record, "active.digest", v->digest) && promote(cli, signer, v, err) < 0)
+        return err_wrap(err,
+                        "cannot activate version %.12s, so the automation of %s is suspended; "
+                        "run this command again",
+                        v->digest, v->name);
+    return switch_on(cli, signer, record, v, err);
+}
+
+/* Returns the standing order whose limits apply: the current one, or the one that manual ended. */
+static json_t *find_limits(const json_t *orders, const json_t *record, const char *name)
+{
+    const json_t *current = current_order(orders, name);
+    if (current != NULL)
+        return json_deep_copy(current);
+    json_t *kept = json_deep_copy(json_at(record, "limits"));
+    json_put_text(kept, "policy_digest", text_at(record, "active.digest"));
+    return kept;
 }
 
 static int make_automatic(const struct cli *cli, const struct auto_args *args, struct err *err)
@@ -261,23 +319,15 @@ static int make_automatic(const struct cli *cli, const struct auto_args *args, s
         return err_set(err, ERR_CONFLICT,
                        "the policy's source declares the name \"%s\", not \"%s\"", v.name, name);
     json_object_set_new(command, "until_revoked", json_true());
-    if ((rc = set_limits(cli, args, current_order(orders, name), &v, command, err)) < 0 ||
+    _cleanup_json_ json_t *limits = find_limits(orders, record, name);
+    if ((rc = set_limits(cli, args, limits, &v, command, err)) < 0 ||
         (rc = sign_open(cli, &args->sign, &signer, err)) < 0)
         return rc;
-    /* The order goes first: if the cluster refuses it, nothing has changed. */
-    rc = command_post_if_changed(cli, signer, json_deep_copy(command), "/v1/orders", &answer, err);
-    if (rc == -ERR_INVALID && strstr(err->msg, "invalid lifetime") != NULL)
-        return err_set(err, ERR_UNAVAILABLE,
-                       "this agent or the leader does not support automation levels; upgrade all "
-                       "agents, or use skein order add until then");
+    if (needs_steps(cli))
+        rc = automate_in_steps(cli, signer, record, &v, json_deep_copy(command), &answer, err);
+    else
+        rc = send_whole(cli, signer, record, &v, json_deep_copy(command), &answer, err);
     if (rc < 0)
-        return rc;
-    if (!json_path_equals(record, "active.digest", v.digest) && promote(cli, signer, &v, err) < 0)
-        return err_wrap(err,
-                        "cannot activate version %.12s, so the automation of %s is suspended; "
-                        "run this command again",
-                        v.digest, name);
-    if ((rc = switch_on(cli, signer, record, &v, err)) < 0)
         return rc;
     bool is_new_order = json_path_is_true(answer, "changed");
     bool changed = is_new_order || !is_running(record, &v);
@@ -309,7 +359,7 @@ CLI_COMMAND(
     "and the renewal of your certificate. It ends if your key or your admin role is removed from\n"
     "the roster, or if one of your certificates is revoked. skein status then reports that.\n\n"
     "The order covers one version. After skein policy revert, run this command again.\n"
-    "Limits that you do not give are copied from the policy's current standing order. The default\n"
+    "Limits that you do not give are copied from the policy's last standing order. The default\n"
     "is 60 migrations per hour (200 for drains), or the number of VMs if that is higher.\n"
     "That default is at most 1000.\n\n",
     OPTION("--param NAME=VALUE", args.typed.texts,
@@ -319,7 +369,7 @@ CLI_COMMAND(
     OPTION("--emergencies", args.emergencies,
            "approve only the plans that respond to a cooling failure\n"
            "(default limit: 1000 migrations per hour)"),
-    OPTION("--reset-limits", args.reset, "do not copy the limits of the current standing order"),
+    OPTION("--reset-limits", args.reset, "do not copy the limits of the last standing order"),
     ORDER_LIMITS_OPTIONS(args.limits), SIGNING_OPTIONS(args.sign),
     EXAMPLES("  skein policy auto thermal_relief\n"
              "  skein policy auto --param limit=70 --moves-per-hour 20 thermal_relief\n"
@@ -339,18 +389,26 @@ CLI_COMMAND(
 
 /* ---- manual ---- */
 
-static int remove_order(const struct cli *cli, const struct signer *signer, const json_t *order,
-                        struct err *err)
+static bool approves_plans_of(const json_t *order, const char *policy)
 {
-    _cleanup_json_ json_t *answer = NULL;
-    json_t *command =
-        json_pack("{s:s, s:s}", "type", "order-remove", "order", text_or(order, "digest", ""));
-    int rc = sign_post(cli, signer, command, "/v1/orders", &answer, err);
-    if (rc == 0 && cli->format != CLI_JSON)
-        printf("standing order %s is removed%s\n", text_or(order, "id", "?"),
-               text_at(order, "alerts_from") != NULL ? "; it also passed alerts to the policy"
-                                                     : "");
-    return rc;
+    return is_order_of(order, policy) && number_at(order, "moves_per_hour") > 0;
+}
+
+static int make_manual_in_steps(const struct cli *cli, const struct signer *signer,
+                                const json_t *record, const struct policy_version *v,
+                                const json_t *ending, struct err *err)
+{
+    JSON_EACH (order, ending) {
+        _cleanup_json_ json_t *answer = NULL;
+        json_t *command =
+            json_pack("{s:s, s:s}", "type", "order-remove", "order", text_of(order, "digest"));
+        if (sign_post(cli, signer, command, "/v1/orders", &answer, err) < 0)
+            return -(int)err->code;
+    }
+    if (v->name != NULL && !json_path_equals(record, "active.digest", v->digest) &&
+        promote(cli, signer, v, err) < 0)
+        return -(int)err->code;
+    return switch_on(cli, signer, record, v, err);
 }
 
 /* Switches the policy to manual mode. Sets *v if a version has to be activated for that.
@@ -382,18 +440,27 @@ static int make_manual(const struct cli *cli, const struct auto_args *args,
     if (v->name == NULL && (activates || args->params->all != NULL) &&
         (rc = choose_version(record, name, args, v, err)) < 0)
         return rc;
-    JSON_EACH (o, json_object_get(doc, "orders")) {
-        if (!is_order_of(o, name) || number_at(o, "moves_per_hour") <= 0)
-            continue;
-        if ((rc = remove_order(cli, signer, o, err)) < 0)
-            return rc;
+    _cleanup_json_ json_t *ending = json_array(), *answer = NULL;
+    JSON_EACH (o, json_object_get(doc, "orders"))
+        if (approves_plans_of(o, name))
+            json_array_append(ending, o);
+    /* A policy without a stored version has only its standing orders. */
+    if (needs_steps(cli) || (record == NULL && v->name == NULL))
+        rc = make_manual_in_steps(cli, signer, record, v, ending, err);
+    else
+        rc = send_whole(
+            cli, signer, record, v,
+            json_pack("{s:s, s:s, s:s}", "type", "policy-switch", "policy", name, "to", "manual"),
+            &answer, err);
+    if (rc < 0)
+        return rc;
+    JSON_EACH (o, ending) {
         json_array_append(removed, json_object_get(o, "id"));
+        if (cli->format != CLI_JSON)
+            printf("standing order %s is removed%s\n", text_or(o, "id", "?"),
+                   text_at(o, "alerts_from") != NULL ? "; it also passed alerts to the policy"
+                                                     : "");
     }
-    if (v->name != NULL && strcmp(text_of(record, "active.digest"), v->digest) != 0 &&
-        (rc = promote(cli, signer, v, err)) < 0)
-        return rc;
-    if ((rc = switch_on(cli, signer, record, v, err)) < 0)
-        return rc;
     return json_array_size(removed) > 0 || !is_running(record, v);
 }
 

@@ -7,15 +7,9 @@
 #include "agent/ctl/show/text.h"
 #include "proto/base/names.h"
 
-/* A plan with more migrations than the hourly limit is never approved. The default therefore grows
- * with the cluster, and is higher for drains, which must empty a host before it shuts down. */
-#define DEFAULT_MOVES 60
-#define DEFAULT_DRAIN_MOVES 200
-
 int64_t order_limits_default_moves(const char *class, const json_t *status)
 {
-    int64_t least = strcmp(class, "drain") == 0 ? DEFAULT_DRAIN_MOVES : DEFAULT_MOVES;
-    return MAX(least, MIN(number_at(status, "vms"), (int64_t)ORDER_LIMITS_MOVES_MAX));
+    return automation_default_moves(class, number_at(status, "vms"));
 }
 
 json_t *order_limits_command(const char *name, const struct policy_version *policy)

@@ -3,8 +3,9 @@
 #define SKEIN_AGENT_CTL_POLICY_ORDER_LIMITS_H
 
 #include "agent/ctl/policy/cmd_policy.h"
+#include "proto/automation_limits.h"
 
-#define ORDER_LIMITS_MOVES_MAX 1000 /* per hour; the agents accept no more */
+#define ORDER_LIMITS_MOVES_MAX AUTOMATION_MOVES_MAX
 
 struct order_limits {
     const char *moves, *hosts, *max_actions, *windows, *alerts_from;

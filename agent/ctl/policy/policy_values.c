@@ -1,44 +1,32 @@
 #include "agent/ctl/policy/policy_values.h"
 
 #include "agent/ctl/policy/order_limits.h"
-#include "planner/core/model/shipped.h"
 #include "planner/core/plan/decision.h"
-#include "planner/worker/worker.h"
+#include "planner/core/plan/policy_values.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
 
-/* Only the policy's own code declares the defaults, so it is loaded in the sandbox. */
-static void add_values(json_t *policy, const char *name, const json_t *record)
-{
-    const json_t *source = json_at(record, "active.source");
-    struct worker_request req = {.task = WORKER_CHECK,
-                                 .policy_name = name,
-                                 .policy = json_string_value(source),
-                                 .policy_len = json_string_length(source)};
-    _cleanup_(worker_result_done) struct worker_result r = {0};
-    struct err err;
-    if (record == NULL)
-        req.policy = shipped_policy(name, &req.policy_len);
-    if (req.policy == NULL || worker_run(&req, &r, &err) < 0)
-        return;
-    json_object_set(policy, "goal", json_object_get(r.manifest, "goal"));
-    json_object_set_new(policy, "purpose", json_pack("s?", decision_find_purpose(r.manifest)));
-    json_t *values = json_object();
-    JSON_EACH_MEMBER (key, declared, json_object_get(r.manifest, "parameters"))
-        json_object_set(values, key, json_object_get(declared, "default"));
-    json_object_update_existing(values, json_object_get(record, "configured_params"));
-    json_object_update(values, json_object_get(json_object_get(record, "active"), "params"));
-    json_object_set_new(policy, "values", values);
-}
-
+/* The leader loads the policy, and then includes the values in later responses. */
 void policy_values_add(const struct cli *cli, json_t *policies)
 {
+    static const char *const described[] = {"goal", "purpose", "values"};
     JSON_EACH (policy, policies) {
-        _cleanup_json_ json_t *record = NULL;
-        const char *name = text_or(policy, "name", "");
+        _cleanup_json_ json_t *record = NULL, *manifest = NULL;
+        const char *name = text_of(policy, "name");
         struct err err;
-        if (order_limits_record(cli, name, &record, &err) == 0)
-            add_values(policy, name, record);
+        if (json_at(policy, "values") != NULL || order_limits_record(cli, name, &record, &err) < 0)
+            continue;
+        if (record != NULL && text_at(record, "active.digest") == NULL)
+            continue;
+        _cleanup_json_ json_t *request =
+            json_pack("{s:s, s:s, s:s*, s:{}}", "kind", "version", "policy", name, "digest",
+                      text_at(record, "active.digest"), "params");
+        _cleanup_(freep) char *body = json_dumps(request, JSON_COMPACT);
+        if (json_at(record, "values") != NULL)
+            JSON_COPY_MEMBERS(policy, record, described);
+        else if (cli_call(cli, "/v1/previews", body, &manifest, &err) == 0 &&
+                 json_at(manifest, "parameters") != NULL)
+            policy_describe_values(manifest, record, policy);
     }
 }
 
