@@ -1,6 +1,16 @@
 # The web page, compiled in: each file of page/ is an array, and assets.c finds it by its name.
 file(GLOB pages CONFIGURE_DEPENDS page/*)
 
+# The scripts are served as one file.
+file(GLOB modules page/*.js)
+set(bundle ${CMAKE_CURRENT_BINARY_DIR}/bundle/main.js)
+file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/bundle)
+add_custom_command(OUTPUT ${bundle}
+    COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/bundle.sh ${CMAKE_CURRENT_SOURCE_DIR}/page > ${bundle}
+    DEPENDS ${modules} bundle.sh VERBATIM)
+list(REMOVE_ITEM pages ${modules})
+list(APPEND pages ${bundle})
+
 # The chart library is compiled in as well, so that the console needs no other server.
 set(dygraphs_version 2.2.1)
 find_file(SKEIN_DYGRAPHS dygraph.min.js PATHS /usr/share/javascript/dygraphs DOC "dygraph.min.js of dygraphs ${dygraphs_version}")

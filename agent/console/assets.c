@@ -1,5 +1,7 @@
 #include "agent/console/assets.h"
 
+#include <stdint.h>
+#include <stdio.h>
 #include <string.h>
 
 struct page {
@@ -21,13 +23,28 @@ static const char *type_of(const char *ending)
     return strcmp(ending, ".svg") == 0 ? "image/svg+xml" : "text/javascript; charset=utf-8";
 }
 
+/* A gzip file ends with the CRC-32 and the length of its content. The tag is weak, because both
+ * encodings share it. */
+static void set_etag(struct asset *asset)
+{
+    uint64_t trailer;
+    memcpy(&trailer, (const char *)asset->gzip + asset->gzip_len - sizeof trailer, sizeof trailer);
+    snprintf(asset->etag, sizeof asset->etag, "W/\"%016llx\"", (unsigned long long)trailer);
+}
+
+bool asset_is_cached(const struct asset *asset, const char *known)
+{
+    return known != NULL && strstr(known, asset->etag) != NULL;
+}
+
 bool asset_find(const char *path, struct asset *ret)
 {
     const char *name = strcmp(path, "/") == 0 ? "/index.html" : path;
     for (size_t i = 0; i < sizeof pages / sizeof pages[0]; i++)
         if (strcmp(pages[i].path, name) == 0) {
-            *ret = (struct asset){pages[i].data, pages[i].len, type_of(pages[i].ending),
-                                  pages[i].gzip, pages[i].gzip_len};
+            *ret = (struct asset){pages[i].data, pages[i].len,      type_of(pages[i].ending),
+                                  pages[i].gzip, pages[i].gzip_len, ""};
+            set_etag(ret);
             return true;
         }
     return false;

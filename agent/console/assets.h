@@ -16,12 +16,15 @@ struct asset {
     const char *type; /* of its content */
     const void *gzip; /* the same data, compressed */
     size_t gzip_len;
+    char etag[32]; /* with its quotes; changes with the content */
 };
 
 /* "/" and "/index.html", "/main.js" ...; false: there is none of this path. */
 bool asset_find(const char *path, struct asset *ret);
 /* Does this value of the header Accept-Encoding, which may be NULL, allow gzip? */
 bool asset_accepts_gzip(const char *encodings);
+/* Does the browser have this file? `known` is the header If-None-Match, or NULL. */
+bool asset_is_cached(const struct asset *asset, const char *known);
 /* Returns the path of a file, or NULL after the last one. */
 const char *asset_path_at(size_t index);
 

@@ -1,5 +1,5 @@
 // What the scripts here share: the browser, and what is asked of every page. They print "ok TEXT" or "not ok TEXT", one a line.
-// CHROMIUM names the browser, unless FIREFOX does. WIDTH is that of the window. SHOTS, a folder, gets a picture of every page in each width and scheme. With LIGHTHOUSE and without WIDTH, that scores every page, too.
+// CHROMIUM names the browser, unless FIREFOX does. WIDTH is that of the window, and PATIENCE the timeout in milliseconds. SHOTS, a folder, gets a picture of every page in each width and scheme. With LIGHTHOUSE and without WIDTH, that scores every page, too.
 import { readFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { createServer } from 'node:net'
@@ -7,7 +7,7 @@ import { chromium, firefox } from 'playwright-core'
 
 /** @typedef {import('playwright-core').Page & {problems: string[]}} Page */
 
-const PATIENCE = 90_000
+const PATIENCE = Number(process.env.PATIENCE ?? 90_000)
 const SCREENSHOT_STYLE = 'sha256-YjaKGiklmzC6wjXA513HAMmzus8VE61XCOT+SmwNZWA=' // "body {}", which Playwright inserts and Firefox refuses
 const axe = await readFile(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
 

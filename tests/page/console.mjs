@@ -46,10 +46,9 @@ await run({
     await shows(await open(chosen('APPROVER')), 'main', 'has already been used')
     say(true, 'the address lets nobody in twice')
   },
-  /** A refusal is said; who may ask for the way back gets a plan, which is rejected. */
+  /** A missing role is named; who may ask for the way back gets a plan, which is rejected. */
   async back() {
-    await approver.click('button.rollback')
-    await shows(approver, '#said', 'no role that may rollback')
+    await approver.waitForSelector('button.rollback:disabled[title*="operator or admin"]')
     operator = await open(chosen('OPERATOR'))
     await go(operator, hashOf(approver))
     await operator.click('button.rollback')
@@ -77,6 +76,7 @@ await run({
     await shows(operator, 'main', /draining.*ongoing.*Frozen until.*<b>storage<\/b>/)
     await sign(approver, 'pause', 'paused')
     await sign(approver, 'resume', 'ongoing')
+    approver.once('dialog', (dialog) => void dialog.accept()) // it warns that the drain continues
     await sign(approver, 'cancel', 'cancel')
     await looks(operator, 'work')
     await operator.click('button.unfreeze')

@@ -46,11 +46,18 @@ async function answersOf(n, seed) {
     '/v1/ha': { enabled: false, consent: null, hosts: [], vms: [], fencing: [] },
     '/v1/bmcs': { bmcs: [{ host: 'hv1', verified: true, checked_by: 'hv3' }, { host: 'hv2', verified: true, checked_by: 'hv1', error: 'the BMC refuses the password' }] },
     '/v1/tags': { tags: [] },
+    '/v1/users': { users: [] },
+    '/v1/commands': { commands: [] },
+    '/v1/commands/check': { changed: true, warnings: [] },
+    '/v1/config': { settings: [] },
+    [`/v1/vms/${fleet.vms.at(-4).uuid}/why`]: { reasons: [] },
+    '/v1/incidents': { cooling: null, failed_hosts: [] },
+    '/v1/selection': ({ tags }) => ({ vms: fleet.vms.filter((vm) => Object.entries(vm.tags ?? {}).some((tag) => tag.join('=') === tags)) }),
     '/v1/roll': { roll: { id: 'r1', state: 'stopped', over: false, message: 'hv2 has not come back', program: 'patch', person: 'olga', since: ago(1), moves: 20,
       hosts: ['done', 'working', 'waiting'].map((stage, i) => ({ host: `hv${i + 1}`, stage, failed: i === 1, moves: i < 2 ? 10 : 0, vms: i === 1 ? 0 : 15, message: '' })) } },
     '/v1/maintenance': { hosts: [] },
     '/v1/freezes': { freezes: [] },
-    '/v1/holds': { holds: [] },
+    '/v1/holds': { holds: [], all: [] },
     '/v1/orders': { orders: [{ name: 'nightly', policy: 'balance', policy_digest: 'b1', moves_per_hour: 20, person: 'olga', since: ago(1), expires_at: ago(-24) }] },
     '/v1/policies': { policies: [['balance', 'auto'], ['spread', 'manual']].map(([name, level]) =>
       ({ name, state: 'ok', active: { digest: 'b1', since: ago(2) }, run: null, automation: { level, person: 'olga', moves_per_hour: 20 } })) },
@@ -74,6 +81,7 @@ function answerTo(path, query) {
   if (typeof answers[path] === 'function') return answers[path](query)
   const { fields, having } = query
   const name = path.slice('/v1/'.length)
+  if (path === '/v1/vms' && query.host && answers[path].vms) return { ...answers[path], vms: answers[path].vms.filter((vm) => vm.host === query.host) }
   if (!fields || !answers[path][name]) return answers[path]
   const list = answers[path][name].filter((one) => !having || having.split(',').some((key) => one[key]?.length ?? one[key]))
   return { ...answers[path], [name]: list.map((one) => pick(one, fields)) }
@@ -156,7 +164,7 @@ await run({
     Object.assign(answers['/v1/hosts'].hosts[0].power, { last_wake_proof: ago(3), wake_seconds: 40 })
     await go(page, '#/work')
     await shows(page, '#power', /hv1.*checked by hv3.*woke on.*in 40 s.*hv2.*refuses the password.*not tested.*hv3.*none is monitored/)
-    await shows(page, 'main', /1 of 3 hosts finished.*hv2 has not come back.*Resume without hv2/)
+    await shows(page, 'main', /1 of 3 hosts updated.*hv2 has not come back.*Resume without hv2/)
     await looks(page, 'stopped roll')
     await go(page, '#/policies')
     await shows(page, 'main', /balance.*Automatic until revoked: up to 20 migrations.*spread.*Not automatic/)
@@ -249,17 +257,18 @@ await run({
   /** The verdict, and the leader's next step in each stage of an incident. first_screen.mjs tests both with real agents. */
   async incidents() {
     answers = await answersOf(4)
-    const { '/v1/status': status, '/v1/hosts': { hosts }, '/v1/vms': { vms }, '/v1/ha': ha } = answers
+    const { '/v1/status': status, '/v1/hosts': { hosts }, '/v1/vms': { vms } } = answers
     status.in_flight.push({ type: 'wake', vm: 'hv4', from: 'hv4', to: 'hv4' })
     const page = await openConsole()
     await shows(page, 'body', /from hv2 to hv1Waking: hv4\s+All is well.*1\.4 kWh saved last night/s)
 
     const cooling = { zone: 'dc1', vms: 10, minutes_left: 9.5, evacuation_minutes: 3.2 }
     hosts[1].thermal = { state: 'failing', air: 'hot' }
-    Object.assign(answers['/v1/timeline'].records[0], { host: 'hv2', uuid: vms[10].uuid })
+    const fates = vms.slice(10, 20).map(({ name, uuid }, i) => ({ name, uuid, fate: ['safe', 'stopped'][i] ?? 'exposed' }))
+    answers['/v1/incidents'].cooling = { hosts: ['hv2'], powered_off: ['hv4'], vms: [...fates, { name: ODD_NAMES[0], uuid: 'u', fate: 'exposed' }] }
     status.health = [{ code: 'SKEIN_COOLING_FAILURE', severity: 'error', message: 'cooling failure', remedy: 'restore the cooling', cooling,
       next_step: { code: 'PLAN_APPROVED', message: 'Restore the cooling.', detail: 'Skein is moving VMs to cool hosts.', plan: 'p1' } }]
-    await shows(page, '.incident', /Skein is moving.*limit9 min.*evacuate4 min9 VMs in hot air, 1 safe/)
+    await shows(page, '.incident', /Skein is moving.*limit9 min.*evacuate4 min9 VMs in hot air, 1 safe, 1 shut down.*Shut down by Skein: .*Powered off by Skein: hv4/)
     say(await page.locator('.night, .host, #state p').count() === 0, 'the panel replaces the rest')
     await namesStayText(page)
     status.health[0].next_step = { code: 'FROM_A_LATER_RELEASE', message: 'Check <b>this</b>.', detail: 'Policy mine: <img src=x>', policy: 'mine' }
@@ -275,8 +284,7 @@ await run({
     await shows(page, '#host-hv2 .name', 'inlet 23 °C')
 
     Object.assign(hosts[2], { state: 'offline', alive: false })
-    Object.assign(ha, { hosts: [{ host: 'hv3', loss: 1, reachable: false, proven: true, lost_at: ago(0.1) }],
-      vms: [{ ...vms[20], availability: 'down', protected: true, waiting: 'no host has capacity' }, { ...vms[21], host: 'hv1', holders: ['hv3'], availability: 'running' }] })
+    answers['/v1/incidents'].failed_hosts = [{ host: 'hv3', proven: true, last_seen_at: ago(0.1), vms: [{ ...vms[20], fate: 'to-restart' }, { ...vms[21], fate: 'safe' }] }]
     status.health = [{ code: 'SKEIN_VMS_DOWN', about: 'hv3', severity: 'error', message: 'a VM is down',
       next_step: { code: 'RESTART_WAITS', message: 'Check why web20 is not restarting.', detail: 'no host has capacity' } }]
     await shows(page, '.incident', /hv3 is down.*web20 is not restarting.no host has capacity.*1 VM down, 1 safe/)

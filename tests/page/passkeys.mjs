@@ -20,9 +20,11 @@ async function openWith(address, credential) {
 }
 
 /** The page's own way to sign an approval. @param {Page} page @param {{id: string, digest: string}} plan @param {object} [lie] about the cluster */
-function seal(page, { id, digest }, lie = {}) {
+async function seal(page, { id, digest }, lie = {}) {
+  // The agent serves the modules only as one script.
+  await page.route('**/modules/*', (route) => route.fulfill({ path: `${import.meta.dirname}/../../agent/console/page/${route.request().url().split('/').at(-1)}` }))
   return page.evaluate(async ([command, otherwise]) => {
-    const { sealByPasskey } = await import('/sign.js')
+    const { sealByPasskey } = await import('/modules/sign.js')
     return sealByPasskey(command, { ...await (await fetch('/console/session')).json(), ...otherwise })
   }, [{ type: 'approve', plan: id, digest, rollback: false }, lie])
 }

@@ -2,10 +2,11 @@
 import { call } from './api.js'
 import { h } from './dom.js'
 import { count, time } from './format.js'
-import { choice, DURATIONS, field, form } from './forms.js'
+import { choice, DURATIONS, field, form, submitButton } from './forms.js'
 import { actionButton, badge, card, hostLink, longTable, orderButton, pageButton, signed, withPlans } from './parts.js'
-import { setMode } from './policy.js'
-import { eventInWords, readTimeline } from './timeline.js'
+import { readPolicy, setMode } from './policy.js'
+import { needsRight } from './rights.js'
+import { cutNote, eventInWords, readTimeline } from './timeline.js'
 
 /** @typedef {import('./types.js').View} View @typedef {import('./types.js').Finding} Finding @typedef {import('./dom.js').Child} Child */
 /** @typedef {import('./types.js').Status} Status */
@@ -21,6 +22,7 @@ const EVENT_SECONDS = 86_400
 const REMEDIES = [
   ['HOST_LOST FENCE_BLOCKED', (about) => pageButton(`Confirm that ${about} is off …`, 'host', about)],
   ['HOST_SILENT RESTORE_WAITS', (about) => pageButton(`Open ${about}`, 'host', about)],
+  ['WAKE_FAILED STANDBY_FAILED', (about) => pageButton(`Open ${about}`, 'host', about)],
   ['VMS_DOWN VMS_PANICKED', () => pageButton('Restart the VMs …', 'ha')],
   ['HA_UNPROTECTED HA_SHORTFALL', () => pageButton('Show the reasons', 'ha')],
   ['HA_INEFFECTIVE', () => pageButton('Sign again …', 'ha')],
@@ -29,7 +31,8 @@ const REMEDIES = [
   ['NEEDS_OPERATOR PLAN_STALLED', (about) => pageButton('Show the plan', 'plan', about)],
   ['BREAKER_OPEN BACKING_OFF', () => pageButton('Show the plans', 'plans')],
   ['POLICY_FAILS POLICY_BLOCKED', () => pageButton('Show the policies', 'policies')],
-  ['ORDER_EXPIRES ORDER_EXPIRED ORDER_INEFFECTIVE', (about, view) => actionButton(`Make ${about} automatic`, `auto ${about}`, () => setMode(view, about, 'auto'))],
+  ['ORDER_EXPIRES ORDER_EXPIRED ORDER_INEFFECTIVE', (about, view) => actionButton(`Make ${about} automatic`, `auto ${about}`, () => readPolicy(about).then((policy) => setMode(view, policy, 'auto')),
+    undefined, needsRight(view, 'order'))],
   ['POLICIES_PAUSED', (_about, view) => orderButton(view, 'Resume the policies', '/v1/policies', { type: 'policy-resume' })],
   ['RULE_VIOLATED RULE_BLOCKS_DRAINS PLACEMENT_RULE_UNMATCHED', (about) => pageButton('Change the rule …', 'rule', about)],
   ['FROZEN', (about, view) => orderButton(view, 'End this freeze', '/v1/freezes', { type: 'unfreeze', freeze: about })],
@@ -82,7 +85,7 @@ export function acknowledgeForm(alarms, name, view) {
     return message
   }
   return h('details', { 'data-key': key }, h('summary', {}, 'Acknowledge …'),
-    form(key, acknowledge, choice('For', 'seconds', DURATIONS, ACKNOWLEDGED_SECONDS), field('Comment', 'comment', { maxlength: 120 }), h('button', {}, 'Acknowledge')))
+    form(key, acknowledge, choice('For', 'seconds', DURATIONS, ACKNOWLEDGED_SECONDS), field('Comment', 'comment', { maxlength: 120 }), submitButton(view, 'alarm-acknowledge', 'Acknowledge')))
 }
 
 /** @param {Finding} finding @param {View} view */
@@ -124,5 +127,5 @@ export async function alarmsPage(view) {
   return [h('h1', {}, 'Alarms and events'),
     card(tallyInWords(status, alerts.length, waiting.length),
       h('p', { class: 'small' }, events instanceof Error ? `Cannot load the events: ${events.message}` : 'The events of the last 24 hours follow the open items.'),
-      rows.length + past.length > 0 && longTable(['Kind', 'Time', 'Description', 'Remedy'], [...rows, ...past], 'event', rows.length))]
+      rows.length + past.length > 0 && longTable(['Kind', 'Time', 'Description', 'Remedy'], [...rows, ...past], 'event', rows.length), cutNote(events))]
 }

@@ -1,6 +1,6 @@
-/** The form that approves a plan: with a change ticket where gate rules ask for one, and for as long as the plan needs. */
+/** The form that approves, rejects or withdraws a waiting plan. */
 import { h } from './dom.js'
-import { field, form } from './forms.js'
+import { deliberateForm, field, submitButton } from './forms.js'
 import { signed } from './parts.js'
 import { count, duration, time } from './format.js'
 import { lifetimeForPlan } from './lifetime.js'
@@ -22,17 +22,24 @@ function lifetimes(plan, fixed) {
   return h('label', {}, 'Valid for ', h('select', { name: 'lifetime' }, choices.map((ms) => h('option', { value: ms, selected: ms === needed }, count(ms / HOUR, 'hour')))))
 }
 
-/** @param {import('./types.js').Plan} plan @param {import('./types.js').View} view @param {import('./dom.js').Child} reject its button */
-export function approval(plan, view, reject) {
+/** @param {import('./types.js').Plan} plan @param {import('./types.js').View} view */
+export function approval(plan, view) {
   const later = laterPlans(plan)
   const wanted = plan.gate?.ticket // an approval without one cannot be given a second time
+  const isOwn = Boolean(plan.author) && plan.author === view.session.person
   /** @param {import('./forms.js').Entered} entered */
-  const approve = ({ text, number }) => signed(view, `/v1/plans/${plan.id}/approvals`,
-    { type: 'approve', plan: plan.id, digest: plan.digest, rollback: false, later_plans: later, ticket: text('ticket') || undefined }, number('lifetime'))
-  return form(`approve ${plan.id}`, approve,
+  const decide = ({ text, number, button: type }) => {
+    const command = { type, plan: plan.id, digest: plan.digest, reason: text('reason') || undefined, ticket: text('ticket') || undefined }
+    if (type === 'approve') return signed(view, `/v1/plans/${plan.id}/approvals`, { ...command, rollback: false, later_plans: later }, number('lifetime'))
+    return signed(view, `/v1/plans/${plan.id}/${type === 'reject' ? 'approvals' : 'cancel'}`, command)
+  }
+  return deliberateForm(`approve ${plan.id}`, decide,
+    field('Reason (optional)', 'reason', { maxlength: 120 }),
     field(wanted ? `Ticket (must match ${wanted})` : 'Ticket (optional)', 'ticket', { size: 12, required: Boolean(wanted) }),
     lifetimes(plan, view.session.lifetime_ms),
     later && h('p', {}, `Your approval also covers the later plans that migrate VMs ${later.class === 'drain' ? 'away from' : 'back to'} ${later.hosts.join(', ')}.`),
     plan.gate?.delay && h('p', { class: 'warning' }, `The plan cannot start before ${time(plan.gate.delay.until)}, because ${plan.gate.delay.reason}. It expires if your approval ends earlier.`),
-    h('p', {}, h('button', { id: `approve-${plan.id}`, class: 'approve' }, 'Approve'), reject))
+    h('p', {}, submitButton(view, 'approve', 'Approve', { id: `approve-${plan.id}`, class: 'approve', value: 'approve' }),
+      submitButton(view, 'reject', 'Reject', { class: 'reject', value: 'reject', formnovalidate: true }),
+      isOwn && submitButton(view, 'cancel', 'Withdraw', { class: 'cancel', value: 'cancel', formnovalidate: true })))
 }

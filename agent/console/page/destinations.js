@@ -5,9 +5,10 @@ import { h } from './dom.js'
 import { byName, count, percent, sentence, share } from './format.js'
 import { measures } from './measures.js'
 import { actionButton, card, hostLink, longTable, signed, unready } from './parts.js'
+import { needsRight } from './rights.js'
 
 /** @typedef {import('./types.js').View} View @typedef {import('./types.js').Vm} Vm @typedef {import('./place.js').Placement} Placement */
-/** @typedef {{host: string, code: string | null, message: string | null, relax: string | null}} Place */
+/** @typedef {{host: string, code: string | null, message: string | null, relax: string | null, possible: boolean}} Place */
 /** @typedef {{host: string, possible: boolean, against: string, rank?: number, cpu_percent?: number, memory_percent?: number}} Destination */
 
 /**
@@ -21,9 +22,8 @@ function merge(placement, places) {
   const reason = ({ message, relax }) => `${message ?? ''}${relax ? `; possible if: ${relax}` : ''}`
   const others = new Map((placement?.rejected ?? []).map((one) => [one.host, { host: one.host, possible: false, against: reason(one) }]))
   for (const place of places) {
-    if (place.code === null) others.set(place.host, { host: place.host, possible: true, against: others.get(place.host)?.against ?? '' })
-    else if (place.code === 'RULE_AFFINITY') others.set(place.host, { host: place.host, possible: true, against: `${place.message}; the plan migrates the whole group` })
-    else others.set(place.host, { host: place.host, possible: false, against: reason(place) })
+    const { host, code, possible } = place
+    others.set(host, { host, possible, against: (possible && others.get(host)?.against) || (code === null ? '' : reason(place)) })
   }
   for (const { host } of ranked) others.delete(host)
   return [...ranked, ...[...others.values()].sort((a, b) => Number(b.possible) - Number(a.possible) || byName(a.host, b.host))]
@@ -36,7 +36,8 @@ function row(view, vm, to, host) {
   const allocated = percent(share(host?.memory?.allocated_mib, host?.memory?.capacity_mib))
   let label = isShutOff(vm) ? `Start on ${to.host}` : `Migrate to ${to.host}`
   if (to.rank === undefined && to.against) label += ' anyway'
-  const button = to.possible && actionButton(label, `migrate ${label}`, async () => signed(view, '/v1/migrations', ...await moveCommand(vm, to.host)))
+  const button = to.possible && actionButton(label, `migrate ${label}`, async () => signed(view, '/v1/migrations', ...await moveCommand(vm, to.host)),
+    undefined, needsRight(view, 'migrate'))
   return [hostLink(to.host), to.rank, load(host && measures.cpu.text(host), to.cpu_percent), load(allocated, to.memory_percent), host && measures.heat.text(host), sentence(to.against), button]
 }
 

@@ -2,8 +2,8 @@
 import { call, callBehind } from './api.js'
 import { h } from './dom.js'
 import { count, duration, memory, sentence, time } from './format.js'
-import { choice, field, form } from './forms.js'
-import { badge, card, figures, hostLink, longTable, orderButton, planLink, refusals, signed, signedBy, unready, vmLink } from './parts.js'
+import { choice, field, form, submitButton } from './forms.js'
+import { badge, card, figures, hostLink, listed, longTable, orderButton, planLink, refusals, signed, signedBy, unready, vmLink } from './parts.js'
 import { planParts } from './plan.js'
 import { progressNote, warningList } from './progress.js'
 
@@ -32,6 +32,7 @@ import { progressNote, warningList } from './progress.js'
  * @property {(Named & {from: string, to: string, ms: number, downtime_ms: number, mib: number})[]} moves
  * @property {(Named & {message: string, relax: string | null, fallback: string})[]} blocked
  * @property {string[]} wakes
+ * @property {(Named & {host: string})[]} [shut_off]
  * @property {import('./types.js').Warning[]} [warnings]
  * @property {string[]} [unlisted_hosts]
  * @property {{text: string, vms: string[]}[]} [cautions]
@@ -47,11 +48,19 @@ let chosen = { host: '', fallback: 'wait' }
 /** Only counts the VMs. Whether the host is empty is the leader's judgement. @param {Drain} work */
 function tally({ host, state, vms, away, moving, unlisted = 0 }) {
   const left = vms.length + unlisted
-  const all = left + away.length
+  const staying = new Set(vms.map((vm) => vm.uuid))
+  const gone = away.filter((vm) => !staying.has(vm.uuid)).length // the host reports a VM for a moment after it has left
+  const all = left + gone
   if (state === 'cordoned') return `The host accepts no new VMs. It runs ${count(left, 'VM')}.`
   if (state === 'up') return `${count(away.length, 'VM')} to return.`
-  return all > 0 && [h('progress', { max: all, value: away.length, 'aria-label': `VMs that have left ${host}` }),
-    `${away.length} of ${count(all, 'VM')} ${all === 1 ? 'has' : 'have'} left${moving > 0 ? `, ${moving} migrating now` : ''}.`]
+  return all > 0 && [h('progress', { max: all, value: gone, 'aria-label': `VMs that have left ${host}` }),
+    `${gone} of ${count(all, 'VM')} ${all === 1 ? 'has' : 'have'} left${moving > 0 ? `, ${moving} migrating now` : ''}.`]
+}
+
+/** A new drain of the host replaces the fallback. @param {Drain} work @param {View} view */
+function fallbackForm({ host, reason }, view) {
+  return form(`fallback ${host}`, ({ text }) => signed(view, '/v1/maintenance', { type: 'drain', hosts: [host], fallback: text('fallback'), reason: reason || undefined }),
+    choice('If a VM cannot migrate', 'fallback', FALLBACKS), submitButton(view, 'drain', 'Change the drain'))
 }
 
 /** The progress of a cordon, drain, maintenance or restore. @param {Drain} work @param {View} view */
@@ -66,18 +75,19 @@ export function drainCard(work, view) {
     warningList(work.warnings ?? []),
     h('p', {}, tally(work)),
     h('ul', { class: 'steps' }, work.plans.map((plan) => h('li', {}, badge(plan.state), ' ', planLink(plan.id, `${plan.reason} (${count(plan.actions, 'action')})`)))),
-    h('div', {}, work.blocked.length > 0 && [h('h3', {}, 'VMs that cannot migrate'), refusals(work.blocked)]),
+    h('div', {}, work.blocked.length > 0 && [h('h3', {}, 'VMs that cannot migrate'), refusals(work.blocked), state === 'draining' && fallbackForm(work, view)]),
     h('p', {}, offersMaintenance && button('Begin maintenance', 'maintenance'),
       state === 'cordoned' ? button('Uncordon', 'uncordon') : state !== 'up' && button('Restore the host and migrate its VMs back', 'restore')))
 }
 
 /** @param {Preview} preview */
-function previewParts({ ms, moves, blocked, wakes, shortfalls = [], cautions = [], warnings = [], unlisted_hosts: unlistedHosts = [] }) {
+function previewParts({ ms, moves, blocked, wakes, shut_off: shutOff = [], shortfalls = [], cautions = [], warnings = [], unlisted_hosts: unlistedHosts = [] }) {
   const unlisted = unlistedHosts.filter((host) => !warnings.some((one) => one.host === host))
   return [
     figures([['Can migrate', count(moves.length, 'VM')], ['Cannot migrate', count(blocked.length, 'VM')], ['Expected duration', duration(ms)]]),
     warningList(warnings),
     unlisted.length > 0 && h('p', { class: 'warning' }, `VMs may be running on ${unlisted.join(', ')}, which has not listed them. Check that its hypervisor responds.`),
+    h('p', {}, shutOff.length > 0 && ['These VMs are shut off, and stay on the host: ', ...listed(shutOff.map((one) => vmLink(one.vm, one.uuid))), '.']),
     h('p', {}, wakes.length > 0 && `The plan wakes ${wakes.join(', ')}.`),
     h('ul', { class: 'warning' }, shortfalls.map((one) => h('li', {}, `After the drain, ${one.vm} could not restart if ${one.host} failed: ${one.reason}`))),
     cautions.length > 0 && h('ul', { class: 'warning' }, cautions.map((one) => h('li', {}, `${one.vms.join(', ')}: ${one.text}.`))),
@@ -101,7 +111,7 @@ function beforeDrain(host, view) {
     card('Start the drain', h('p', {}, `${host} then accepts no new VMs. The plan appears on this page, and nothing moves until the plan is approved by a user or a standing order.`),
       form('drain', ({ text }) => signed(view, '/v1/maintenance', { type: 'drain', ...terms, reason: text('reason') || undefined }),
         choice('If a VM cannot migrate', 'fallback', FALLBACKS, fallback, choose), field('Reason', 'reason', { maxlength: 120 }),
-        h('button', { class: 'drain best', disabled: preview === undefined }, `Drain ${host}`)))]
+        submitButton(view, 'drain', `Drain ${host}`, { class: 'drain best', disabled: preview === undefined })))]
 }
 
 /** @param {View} view */
@@ -112,6 +122,6 @@ export async function drainPage(view) {
   const work = (await call('/v1/maintenance')).hosts.find((/** @type {Drain} */ one) => one.host === host)
   if (work === undefined || work.state === 'cordoned') return [title, ...beforeDrain(host, view)]
   chosen = { host: '', fallback: 'wait' }
-  const plan = view.fleet.open.find((one) => one.id === work.plans.at(-1)?.id)
+  const plan = view.fleet.open.find((one) => one.id === (work.plans.at(-1)?.id ?? work.progress?.plan))
   return [title, drainCard(work, view), plan && h('div', { id: `plan-${plan.id}` }, await planParts(plan, { ...view, argument: plan.id }))]
 }

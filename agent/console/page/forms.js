@@ -1,6 +1,7 @@
 /** Forms and their fields. */
 import { h } from './dom.js'
 import { attempt } from './parts.js'
+import { needsRight } from './rights.js'
 
 /** @typedef {import('./dom.js').Child} Child @typedef {Record<string, import('./dom.js').Value>} Attributes */
 /** @typedef {{text: (name: string) => string, number: (name: string) => number | undefined, all: (name: string) => string[], reset: () => void, button: string}} Entered */
@@ -36,25 +37,26 @@ export function form(key, work, ...children) {
     /** @param {string} name */
     const number = (name) => (text(name) === '' ? undefined : Number(text(name)))
     const button = /** @type {SubmitEvent} */ (event).submitter?.getAttribute('value') ?? ''
-    void attempt(async () => work({ text, number, all: (name) => data.getAll(name).map(String), reset: () => element.reset(), button }))
+    void attempt(event, async () => work({ text, number, all: (name) => data.getAll(name).map(String), reset: () => element.reset(), button }))
   }
   return h('form', { submit, 'data-key': key }, ...children)
 }
 
-/** A row of buttons, of which the current one is pressed. @param {string} label @param {string[]} modes @param {string} current @param {(mode: string) => Promise<string>} set */
-export function modeSwitch(label, modes, current, set) {
+/** Like form(), but Enter in a field does nothing, because the first submit button is disabled. @type {typeof form} */
+export const deliberateForm = (key, work, ...children) => form(key, work, h('button', { disabled: true, hidden: true }), ...children)
+
+/** @param {import('./types.js').View} view @param {string} type of the command that it signs @param {string} label @param {Attributes} [attributes] */
+export const submitButton = (view, type, label, attributes = {}) => h('button', { ...attributes, ...needsRight(view, type) }, label)
+
+/**
+ * A row of buttons, of which the current one is pressed.
+ * @param {string} label @param {string[]} modes @param {string} current @param {(mode: string) => Promise<string>} set @param {(mode: string) => Attributes} rights
+ */
+export function modeSwitch(label, modes, current, set, rights) {
   return h('span', { class: 'switch', role: 'group', 'aria-label': label }, modes.map((mode) =>
-    h('button', { type: 'button', 'data-key': `${label} ${mode}`, 'aria-pressed': String(mode === current), click: () => void (mode !== current && attempt(() => set(mode))) }, mode)))
+    h('button', { type: 'button', 'data-key': `${label} ${mode}`, 'aria-pressed': String(mode === current), ...(mode !== current && rights(mode)),
+      click: (event) => void (mode !== current && attempt(event, () => set(mode))) }, mode)))
 }
 
 /** "a, b" as a list. @param {string} text */
 export const listOf = (text) => text.split(',').map((item) => item.trim()).filter((item) => item !== '')
-
-/** "role=db, ha=shop" as an object. @param {string} text */
-export function tagsIn(text) {
-  return Object.fromEntries(listOf(text).map((tag) => {
-    const at = tag.indexOf('=')
-    if (at < 1) throw new Error(`The tag "${tag}" must have the form KEY=VALUE, such as role=db.`)
-    return [tag.slice(0, at).trim(), tag.slice(at + 1).trim()]
-  }))
-}

@@ -2,8 +2,9 @@
 import { call, callBehind } from './api.js'
 import { h } from './dom.js'
 import { byName, count, sentence, time } from './format.js'
-import { checkbox, field, form, listOf } from './forms.js'
+import { checkbox, deliberateForm, field, form, submitButton } from './forms.js'
 import { badge, card, figures, hostLink, listed, longTable, orderButton, pageButton, signed, unready, vmLink } from './parts.js'
+import { selectionPath } from './tags.js'
 
 /**
  * @typedef {import('./types.js').View} View
@@ -52,9 +53,9 @@ function confirmation({ host, loss }, vms, view) {
     h('p', {}, h('b', {}, 'VMs to restart: '), links(active.filter((vm) => vm.protected))),
     h('p', {}, h('b', {}, 'Unprotected VMs that stay down: '), links(active.filter((vm) => !vm.protected))),
     h('p', { class: 'warning' }, `If ${host} is still running, its VMs will run twice and can corrupt their disks.`),
-    form(`confirm ${host} ${loss}`, ({ text }) => signed(view, '/v1/ha', { type: 'ha-confirm', host, loss, reason: text('reason') || undefined }),
+    deliberateForm(`confirm ${host} ${loss}`, ({ text }) => signed(view, '/v1/ha', { type: 'ha-confirm', host, loss, reason: text('reason') || undefined }),
       checkbox(`I have checked that ${host} is powered off`, 'checked', { required: true }),
-      field('Reason (optional)', 'reason', { maxlength: 120 }), h('button', { class: 'ha-confirm danger' }, 'Confirm and restart the VMs'))]
+      field('Reason (optional)', 'reason', { maxlength: 120 }), submitButton(view, 'ha-confirm', 'Confirm and restart the VMs', { class: 'ha-confirm danger' }))]
 }
 
 /** @param {Ha} ha @param {HaHost} lost @param {View} view */
@@ -139,10 +140,10 @@ function settings({ consent, fencing, hosts }, view) {
       `${fenced} of ${count(fencing.length, 'host')} can be fenced. For the other hosts, an operator must confirm the failure.`),
     h('p', { class: 'warning' }, consent?.problem && `The signature is no longer valid: ${consent.problem}`),
     h('p', { class: 'small' }, 'Protected VMs cannot be started while the voters have no quorum. A fence device powers off a hung host, including its unprotected VMs.'),
-    form('ha-enable', ({ text }) => signed(view, '/v1/ha', { type: 'ha-enable', until_revoked: true, fencers, fence_timeout_s, fences_per_hour, power_on,
-      tags: listOf(text('tags')).map((tag) => tag.replace(/\s*=\s*/, '=')) }),
+    form(`ha-enable ${consent?.at}`, async ({ text }) => signed(view, '/v1/ha', { type: 'ha-enable', until_revoked: true, fencers, fence_timeout_s, fences_per_hour, power_on,
+      tags: text('tags') ? (await call(selectionPath(text('tags')))).selectors : [] }),
     field('Protect only VMs with one of these tags', 'tags', { placeholder: 'all VMs', value: consent?.tags.join(', ') }),
-    h('button', { class: 'ha-enable' }, consent ? 'Save' : 'Enable high availability'),
+    submitButton(view, 'ha-enable', consent ? 'Save' : 'Enable high availability', { class: 'ha-enable' }),
     consent && orderButton(view, 'Disable', '/v1/ha', { type: 'ha-disable' }, `Disable high availability? Skein then restarts no VMs after a host failure.${loss}`)))
 }
 

@@ -3,8 +3,9 @@ import { holdCommand } from './actions.js'
 import { callSeldom } from './api.js'
 import { h } from './dom.js'
 import { sentence, time } from './format.js'
-import { choice, DURATIONS, field, form } from './forms.js'
+import { choice, DURATIONS, field, form, submitButton } from './forms.js'
 import { ACCEPTED, actionButton, card, longTable, signed, submit, vmLink } from './parts.js'
+import { needsRight } from './rights.js'
 
 /** @typedef {import('./types.js').View} View */
 /** @typedef {{vm: string, uuid: string, source: string, person: string | null, reason: string | null, until: string | null}} Hold */
@@ -32,7 +33,7 @@ export async function release(view, holds, uuid) {
 /** @param {Hold[]} holds @param {View} view */
 function holdTable(holds, view) {
   return longTable(['VM', 'Source', 'Until', 'Reason', 'Action'], holds.map((hold) => [vmLink(hold.vm, hold.uuid), hold.person ?? hold.source, time(hold.until), sentence(hold.reason),
-    isReleasable(hold) && actionButton('Release', `release ${hold.uuid}`, () => release(view, holds, hold.uuid).then(() => ACCEPTED))]), 'hold')
+    isReleasable(hold) && actionButton('Release', `release ${hold.uuid}`, () => release(view, holds, hold.uuid).then(() => ACCEPTED), undefined, needsRight(view, 'release-all'))]), 'hold')
 }
 
 /** @param {Hold[]} holds @param {View} view */
@@ -45,5 +46,5 @@ export function holdCard(vm, holds, view) {
   const own = holds.filter((hold) => hold.uuid === vm.uuid)
   return card('Hold', h('div', {}, own.length > 0 ? holdTable(own, view) : h('p', {}, 'A hold keeps this VM on its host for some time.')),
     form('hold', ({ number, text }) => signed(view, '/v1/holds', { ...holdCommand(vm, number('seconds')), reason: text('reason') || undefined }),
-      choice('For', 'seconds', DURATIONS), field('Reason', 'reason', { maxlength: 120 }), h('button', { class: 'hold' }, 'Hold')))
+      choice('For', 'seconds', DURATIONS), field('Reason', 'reason', { maxlength: 120 }), submitButton(view, 'hold', 'Hold', { class: 'hold' })))
 }

@@ -4,21 +4,20 @@ import { callBehind } from './api.js'
 import { recentChart } from './charts.js'
 import { h } from './dom.js'
 import { byName, count, duration, quantity, sentence, time } from './format.js'
-import { isLost } from './ha.js'
 import { isDown, keeps } from './measures.js'
 import { figures, hostLink, listed, pageButton, vmLink } from './parts.js'
 
 /**
  * @typedef {import('./types.js').View} View @typedef {import('./types.js').Fleet} Fleet @typedef {import('./dom.js').Child} Child
- * @typedef {import('./types.js').Cooling} Cooling @typedef {import('./ha.js').Ha} Ha
- * @typedef {import('./types.js').Finding} Finding @typedef {{name: string, uuid: string}} NamedVm
+ * @typedef {import('./types.js').Cooling} Cooling
+ * @typedef {import('./types.js').Finding} Finding @typedef {{name: string, uuid: string}} NamedVm @typedef {NamedVm & {fate: string}} AffectedVm
+ * @typedef {{cooling: {hosts: string[], powered_off: string[], vms: AffectedVm[]} | null, failed_hosts: {host: string, last_seen_at: string | null, proven: boolean, vms: AffectedVm[]}[]}} Incidents
  * @typedef {import('./types.js').NextStep} NextStep
  * @typedef {{title: string, what: Child[], times: [string, Child][], tally: Child[], vms: Child[], curve: Child, alarms: Finding[]}} Panel
  */
 
 const HOST_FAILURES = ['SKEIN_HOST_LOST', 'SKEIN_FENCE_BLOCKED', 'SKEIN_VMS_DOWN']
 const HOSTS_NAMED = 3 // in a title
-const DEPARTURES = '/v1/timeline?seconds=3600&limit=1000'
 
 /**
  * The codes of the leader's next steps, and the buttons that lead to them.
@@ -37,19 +36,26 @@ const STEP_BUTTONS = [
   ['RESTART_WAITS RESTARTING UNPROTECTED', () => pageButton('Show the VMs', 'ha')],
 ]
 
-/** The panel appears at once, and fills in as the responses arrive. @param {View} view @param {string} path */
-function readBehind(view, path) {
-  const response = callBehind(path, undefined, view.redraw, 2000)
+/** The panel appears at once, and fills in when the agent has answered. @param {View} view @returns {Incidents | undefined} */
+function readIncidents(view) {
+  const response = callBehind('/v1/incidents', undefined, view.redraw, 2000)
   return response instanceof Error ? undefined : response
 }
+
+/** @param {AffectedVm[]} vms @param {string} fate */
+const withFate = (vms, fate) => vms.filter((vm) => vm.fate === fate)
+
+/** @param {string} label @param {string[]} names */
+const hostList = (label, names) => names.length > 0 && h('p', { class: 'small' }, h('b', {}, `${label}: `), listed(names.toSorted(byName).map(hostLink)))
 
 /** @param {string} label @param {NamedVm[]} vms */
 const vmList = (label, vms) => vms.length > 0 &&
   h('p', { class: 'small' }, h('b', {}, `${label}: `), listed(vms.toSorted((a, b) => byName(a.name, b.name)).map((vm) => vmLink(vm.name, vm.uuid))))
 
-/** @param {number} safe @param {number} remaining @param {string} plight */
-const progress = (safe, remaining, plight) => [h('h2', {}, `${count(remaining, 'VM')} ${plight}, ${safe} safe`),
-  h('progress', { value: safe, max: Math.max(1, safe + remaining), 'aria-label': 'Safe VMs' })]
+/** @param {number} safe @param {number} remaining @param {string} plight @param {number} [stopped] */
+const progress = (safe, remaining, plight, stopped = 0) => [
+  h('h2', {}, `${count(remaining, 'VM')} ${plight}, ${safe} safe`, stopped > 0 && h('span', { class: 'warning' }, `, ${stopped} shut down`)),
+  h('progress', { value: safe, max: Math.max(1, safe + remaining + stopped), 'aria-label': 'Safe VMs' })]
 
 /** Shows the step of the most urgent alarm, or its remedy if no alarm has a step. @param {Finding[]} alarms @param {View} view */
 function nextStep(alarms, view) {
@@ -86,30 +92,15 @@ function coolingTimes(cooling) {
   return [['Time to the limit', h('span', { class: isTooSlow(cooling) && 'warning' }, leftText)], ['Time to evacuate', neededText]]
 }
 
-/** The VMs that have left the hot hosts in the last hour, and have not returned. @param {View} view @param {Set<string>} hot */
-function evacuated(view, hot) {
-  /** @type {Map<string, NamedVm>} */
-  const safe = new Map()
-  for (const { event, state, vm, uuid, host, to } of readBehind(view, DEPARTURES)?.records ?? []) {
-    if (event !== 'migrate' || state !== 'SUCCEEDED') continue
-    if (hot.has(to)) safe.delete(uuid)
-    else if (hot.has(host)) safe.set(uuid, { name: vm, uuid })
-  }
-  return safe
-}
-
 /** @param {View} view @param {Cooling} cooling @returns {Panel} */
 function coolingPanel(view, cooling) {
   const { zone, inlet_celsius: inlet, limit_celsius: limit, celsius_per_minute: trend = 0 } = cooling
-  const affected = new Set(openAlarms(view.fleet.status).find((one) => one.cooling)?.hosts)
-  const hosts = view.fleet.hosts.filter((host) => host.thermal?.air === 'hot' || affected.has(host.name))
-  const hot = new Set(hosts.map((host) => host.name))
-  const safe = evacuated(view, hot)
-  /** @type {import('./types.js').Vm[] | undefined} */
-  const all = readBehind(view, '/v1/vms?fields=name,uuid,host,state')?.vms
-  /** @param {import('./types.js').Vm} vm */
-  const remains = (vm) => hot.has(vm.host) && vm.state !== 'stopped' && !safe.has(vm.uuid)
-  const remaining = all?.filter(remains) ?? []
+  const incident = readIncidents(view)?.cooling
+  const hot = incident?.hosts ?? openAlarms(view.fleet.status).find((one) => one.cooling)?.hosts ?? []
+  const hosts = view.fleet.hosts.filter((host) => hot.includes(host.name))
+  const vms = incident?.vms ?? []
+  const [exposed, safe, stopped] = [withFate(vms, 'exposed'), withFate(vms, 'safe'), withFate(vms, 'stopped')]
+  const exposedUuids = new Set(exposed.map((vm) => vm.uuid))
   const air = inlet === undefined ? 'No running host measures the air.'
     : `The inlet air is at ${quantity(inlet, '°C')}${trend >= 0.05 ? ` and rises by ${quantity(trend, '°C')} a minute` : ''}. Its limit is ${quantity(limit, '°C')}.`
   // The history knows only failure domains, so a zone from the tag cooling_zone gets the curve of the whole cluster.
@@ -118,9 +109,9 @@ function coolingPanel(view, cooling) {
     title: `Cooling failure${zone && ` in ${zone}`}`,
     what: [air.replaceAll(' °C', '\u00a0°C')],
     times: coolingTimes(cooling),
-    tally: progress(safe.size, all && !view.fleet.lacks ? remaining.length : cooling.vms, 'in hot air'),
-    vms: [vmList('Cannot move', view.fleet.vms.filter((vm) => remains(vm) && keeps(vm))), vmList('Remaining', remaining), vmList('Moved out in the last hour', [...safe.values()]),
-      h('p', { class: 'small' }, h('b', {}, `${count(hot.size, 'host')}: `), listed([...hot].sort(byName).map(hostLink)))],
+    tally: progress(safe.length, incident ? exposed.length : cooling.vms, 'in hot air', stopped.length),
+    vms: [vmList('Shut down by Skein', stopped), vmList('Cannot move', view.fleet.vms.filter((vm) => exposedUuids.has(vm.uuid) && keeps(vm))), vmList('Remaining', exposed),
+      vmList('Moved out', safe), hostList('Powered off by Skein', incident?.powered_off ?? []), hostList(count(hot.length, 'host'), hot)],
     curve: recentChart(view, { kind: 'zone', name: isDomain ? zone : '' }, 'inlet_celsius', limit),
     alarms: openAlarms(view.fleet.status).filter((one) => one.cooling),
   }
@@ -141,24 +132,21 @@ function failurePanel(view, hosts) {
   const names = hosts.map((host) => host.name).sort(byName)
   const [first = ''] = names
   const subject = names.length > HOSTS_NAMED ? count(names.length, 'host') : names.join(', ')
-  /** @type {Ha | undefined} */
-  const ha = readBehind(view, names.length === 1 ? `/v1/ha?host=${encodeURIComponent(first)}` : '/v1/ha')
-  const affected = (ha?.vms ?? []).filter((vm) => vm.availability !== 'stopped' && [vm.host, ...vm.holders ?? []].some((host) => names.includes(host)))
-  const safe = affected.filter((vm) => vm.availability === 'running' && !names.includes(vm.host))
-  const remaining = affected.filter((vm) => !safe.includes(vm))
-  const records = (ha?.hosts ?? []).filter((one) => names.includes(one.host) && isLost(one))
-  const since = records.flatMap((one) => one.last_seen_at ?? one.lost_at ?? []).sort()[0]
-  const isOff = records.filter((one) => one.proven).length === names.length
+  const failures = (readIncidents(view)?.failed_hosts ?? []).filter((one) => names.includes(one.host))
+  const isKnown = failures.length > 0
+  const vms = failures.flatMap((one) => one.vms)
+  const [waiting, unprotected, safe] = [withFate(vms, 'to-restart'), withFate(vms, 'unprotected'), withFate(vms, 'safe')]
+  const since = failures.flatMap((one) => one.last_seen_at ?? []).sort()[0]
+  const isOff = failures.filter((one) => one.proven).length === names.length
   const silence = Math.max(...hosts.map((host) => host.age_seconds ?? 0))
   const lastKnown = hosts.reduce((sum, host) => sum + (host.vms ?? 0), 0)
   return {
     title: `${subject} ${names.length === 1 ? 'is' : 'are'} ${isOff ? 'down' : 'unreachable'}`,
     what: [since && `The last contact was at ${time(since)}. `, isOff ? 'The power is proven to be off.' : 'The VMs there may be down.'],
     times: [['No contact for', duration(silence > 0 ? silence * 1000 : null)],
-      ['To restart', ha ? count(remaining.filter((vm) => vm.protected).length, 'VM') : 'unknown']],
-    tally: progress(safe.length, ha ? remaining.length : lastKnown, isOff ? 'down' : 'unreachable'),
-    vms: [vmList('Waiting for a restart', remaining.filter((vm) => vm.protected)), vmList('Not protected', remaining.filter((vm) => !vm.protected)), vmList('Running again', safe),
-      h('p', { class: 'small' }, h('b', {}, `${count(names.length, 'host')}: `), listed(names.map(hostLink)))],
+      ['To restart', isKnown ? count(waiting.length, 'VM') : 'unknown']],
+    tally: progress(safe.length, isKnown ? waiting.length + unprotected.length : lastKnown, isOff ? 'down' : 'unreachable'),
+    vms: [vmList('Waiting for a restart', waiting), vmList('Not protected', unprotected), vmList('Running again', safe), hostList(count(names.length, 'host'), names)],
     curve: recentChart(view, { kind: 'host', name: first }, 'cpu_percent'),
     alarms: openAlarms(view.fleet.status).filter(({ code, about = '' }) => names.includes(about) && ['SKEIN_HOST_SILENT', ...HOST_FAILURES].includes(code)),
   }

@@ -11,11 +11,12 @@ import { hostPage } from './host.js'
 import { hasIncident, incidentPage } from './incident.js'
 import { followInvitation, isInvitation } from './invite.js'
 import { hasEnded, KEEPERS, withRefusals } from './measures.js'
-import { plansUnread, say } from './parts.js'
+import { actionButton, plansUnread, say } from './parts.js'
 import { placePage } from './place.js'
 import { planPage, plansPage } from './plan.js'
 import { policiesPage } from './policies.js'
 import { policyPage } from './policy.js'
+import { readRights } from './rights.js'
 import { rulePage } from './rule.js'
 import { rulesPage } from './rules.js'
 import { settingsPage } from './settings.js'
@@ -94,13 +95,13 @@ async function readVms(all) {
 /** Without a planner there are no plans to be had, and the status says why. @returns {Promise<Fleet>} */
 async function readFleet() {
   const listed = call('/v1/plans').catch(plansUnread)
-  const [status, { hosts }, { plans, unread = '' }] = await Promise.all([call('/v1/status'), call(`/v1/hosts?fields=${OF_HOSTS}`), listed])
+  const [status, { hosts }, { plans, unread = '' }, rights] = await Promise.all([call('/v1/status'), call(`/v1/hosts?fields=${OF_HOSTS}`), listed, readRights(session.person)])
   /** @param {Fleet['plans']} list */
   const done = (list) => list.reduce((sum, plan) => sum + (plan.succeeded ?? 0), 0)
   if (fleet && done(fleet.plans) !== done(plans)) forget()
   const unended = /** @type {Fleet['plans']} */ (plans).filter((plan) => !hasEnded(plan.state)).slice(0, 20)
   const [vms, ...open] = await Promise.all([readVms(hosts.length <= FEW), ...unended.map((plan) => call(`/v1/plans/${plan.id}`))])
-  return { status, hosts, plans, unread, open, lacks: vms.lacks, vms: withRefusals(vms.vms, { status, hosts }) }
+  return { status, rights, hosts, plans, unread, open, lacks: vms.lacks, vms: withRefusals(vms.vms, { status, hosts }) }
 }
 
 /* ---- drawing ---- */
@@ -112,6 +113,7 @@ function drawHeader(view, current) {
   const tone = alarms.some((one) => one.severity === 'error') ? 'severe' : 'bad'
   /** @type {Record<string, Child>} */
   const badges = { plans: wait > 0 && h('span', { class: 'badge wants' }, `${wait} to approve`), alarms: alarms.length > 0 && h('span', { class: `badge ${tone}` }, alarms.length) }
+  patch('role', view.fleet.rights.user?.roles.join() === 'viewer' && 'As a viewer, you cannot change anything.')
   patch('nav', Object.entries(pages).filter(([, { below }]) => below === undefined).map(([name, { title }]) =>
     h('a', { href: `#/${name}`, 'aria-current': name === current && 'page' }, title, badges[name] && [' ', badges[name]])))
 }
@@ -132,7 +134,7 @@ async function draw() {
   const { title, below, page } = /** @type {(typeof pages)[string]} */ (pages[name])
   const now = fleet
   if (now === undefined) return
-  const view = { fleet: now, session, argument, room: room(), refresh: () => lookIn(0), redraw: () => void draw() }
+  const view = { fleet: now, session, argument, room: room(), refresh, redraw: () => void draw() }
   const showsIncident = name === 'fleet' && argument === '' && hasIncident(now)
   const body = await Promise.resolve(showsIncident ? incidentPage(view) : page(view))
     .catch((error) => (error instanceof Refused ? [h('h1', {}, title), h('p', { class: 'warning' }, error.message)] : Promise.reject(error)))
@@ -162,10 +164,20 @@ function lookIn(ms) {
   timer = setTimeout(() => void look(), ms)
 }
 
+/** Those who wait for the next look. @type {(() => void)[]} */
+const waiting = []
+
+/** @returns {Promise<void>} */
+function refresh() {
+  lookIn(0)
+  return new Promise((done) => waiting.push(done))
+}
+
 async function look() {
   due = Infinity
-  if (document.visibilityState !== 'visible' || isOutside()) return
   if (looking) return lookIn(AFTER_EVENT)
+  const served = waiting.splice(0)
+  if (document.visibilityState !== 'visible' || isOutside()) return served.forEach((done) => done())
   looking = true
   try {
     fleet = await readFleet()
@@ -179,6 +191,7 @@ async function look() {
     if (error instanceof Refused && error.status === 401 && session.challenge !== '') await begin().catch(() => {}) // the next look tries again
   }
   looking = false
+  for (const done of served) done()
   lookIn(fleet?.status.in_flight.length ? EVERY_MOVING : EVERY)
 }
 
@@ -193,9 +206,15 @@ function listen() {
 
 function drawOutside() {
   fleet = undefined
-  for (const id of ['nav', 'why', 'health']) patch(id)
+  for (const id of ['nav', 'role', 'why', 'health']) patch(id)
   const { name } = route()
   patch('main', h('div', { id: `outside-${name}` }, name === 'passkey' ? passkeyPage(session) : signInPage(session, begin)))
+}
+
+async function signOut() {
+  await call('/console/sign-out', {})
+  location.reload()
+  return ''
 }
 
 /** Who looks? */
@@ -203,7 +222,8 @@ async function begin() {
   session = await call('/console/session')
   if (session.key) keep(session.key)
   patch('cluster', session.cluster)
-  patch('person', session.person && h('a', { href: '#/passkey', title: 'Register a passkey' }, session.person))
+  patch('person', session.person && h('a', { href: '#/passkey', title: 'Register a passkey' }, session.person), ' ',
+    session.can_sign_out && actionButton('Sign out', 'sign-out', signOut))
   if (isOutside()) drawOutside()
   listen()
 }

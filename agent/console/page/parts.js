@@ -3,6 +3,7 @@ import { call, forget } from './api.js'
 import { h, patch } from './dom.js'
 import { count, sentence, time, words } from './format.js'
 import { overheats } from './measures.js'
+import { needsRight } from './rights.js'
 import { seal } from './sign.js'
 
 /** @typedef {import('./dom.js').Child} Child @typedef {import('./types.js').View} View */
@@ -11,6 +12,7 @@ const ROWS = 12 // of a long list that are shown unfolded
 const NAMED = 30 // the maximum number of hosts or VMs that one cell lists
 
 export const ACCEPTED = 'Signed, and accepted by the voters.'
+const UNCHANGED = 'This changes nothing, so nothing was signed.'
 
 /** @param {string} name */
 export const hostAddress = (name) => `#/host/${encodeURIComponent(name)}`
@@ -103,47 +105,81 @@ export function say(text, failed = false) {
   patch('said', text && h('p', { class: failed && 'failed' }, text, ' ', h('button', { type: 'button', click: () => say('') }, 'Close')))
 }
 
-let working = false
+/** @type {WeakSet<EventTarget>} */
+const working = new WeakSet()
 
-/** One at a time: a second click signs nothing twice. @param {() => Promise<string>} work resolves to what is said then */
-export async function attempt(work) {
-  if (working) return
-  working = true
-  await work().then(say, (/** @type {Error} */ error) => say(error.message, true))
-  working = false
+/**
+ * A control does one thing at a time, so a double click signs nothing twice. Other controls stay usable.
+ * @param {Event} event @param {() => Promise<string>} work resolves to what is said then
+ */
+export async function attempt(event, work) {
+  const control = /** @type {Element} */ (event.currentTarget)
+  if (working.has(control)) return
+  working.add(control)
+  control.setAttribute('aria-busy', 'true')
+  await work().then(say, (/** @type {Error} */ error) => say(sentence(error.message), true))
+  control.removeAttribute('aria-busy')
+  working.delete(control)
+}
+
+/** @param {import('./types.js').Warning} warning */
+export const warningText = ({ message, remedy }) => `${sentence(message)}${remedy ? `; ${sentence(remedy)}` : ''}`
+
+/**
+ * Gets the agent's preview of a command, and asks the user if it has warnings. Returns the command with the revision that the user has
+ * seen, or null if it would change nothing.
+ * @param {View} view @param {Record<string, unknown>} command
+ */
+export async function previewed(view, command) {
+  /** @type {{changed?: boolean | null, warnings?: import('./types.js').Warning[], expected?: string | null}} */
+  const { changed, warnings = [], expected } = await call('/v1/commands/check', { command, user: view.fleet.rights.user }).catch((error) => {
+    if (error.message.endsWith('cannot be checked')) return {}
+    view.refresh() // a refusal often means that the page is out of date
+    throw error
+  })
+  if (changed === false) return null
+  const question = [...warnings.map((one) => `Warning: ${warningText(one)}.`), 'Sign it anyway?'].join('\n\n')
+  if (warnings.length > 0 && !confirm(question)) throw new Error('Nothing was signed.')
+  return { ...command, expected: expected ?? undefined }
 }
 
 /**
- * Signs a command and hands it in. Returns the agent's response.
- * @param {View} view @param {string} path @param {Record<string, unknown>} command @param {number} [lifetime]
+ * Previews and signs a command, and hands it in. Returns the agent's response when the page shows the result, or null if there was
+ * nothing to change.
+ * @param {View} view @param {string} path @param {Record<string, unknown>} command @param {number} [lifetime] @param {string} [source] of the policy version that it names
  */
-export async function submit(view, path, command, lifetime) {
+export async function submit(view, path, command, lifetime, source) {
+  const checked = await previewed(view, command)
+  if (!checked) return null
   if (view.session.signs === 'passkey') say('Waiting for your signature …')
-  const answer = await call(path, await seal(command, view.session, lifetime))
+  const answer = await call(path, { ...await seal(checked, view.session, lifetime), source })
   forget()
-  view.refresh()
+  await view.refresh()
   return answer
 }
 
 /**
  * The same, and opens the plan that the command creates. Returns the message for the user.
- * @param {View} view @param {string} path @param {Record<string, unknown>} command @param {number} [lifetime]
+ * @param {View} view @param {string} path @param {Record<string, unknown>} command @param {number} [lifetime] @param {string} [source]
  */
-export async function signed(view, path, command, lifetime) {
+export async function signed(view, path, command, lifetime, source) {
   say('Signing …')
-  const answer = await submit(view, path, command, lifetime)
-  if (answer.request) location.hash = `#/plan/${answer.plan}`
-  return ACCEPTED
+  const answer = await submit(view, path, command, lifetime, source)
+  if (answer?.request) location.hash = `#/plan/${answer.plan}`
+  return answer ? ACCEPTED : UNCHANGED
 }
 
 /**
  * A redraw never turns the button into one with another key while a finger is on it.
  * @param {string} label @param {string} key its first word is the button's class @param {() => Promise<string>} work @param {string} [question] is asked first
+ * @param {Record<string, import('./dom.js').Value>} [attributes]
  */
-export function actionButton(label, key, work, question) {
-  return h('button', { type: 'button', 'data-key': key, class: key.split(' ')[0], click: () => void ((!question || confirm(question)) && attempt(work)) }, label)
+export function actionButton(label, key, work, question, attributes = {}) {
+  /** @param {Event} event */
+  const click = (event) => void attempt(event, async () => (!question || confirm(question) ? work() : ''))
+  return h('button', { type: 'button', 'data-key': key, class: key.split(' ')[0], click, ...attributes }, label)
 }
 
 /** @param {View} view @param {string} label @param {string} path @param {{type: string} & Record<string, unknown>} command @param {string} [question] @param {number} [lifetime] */
 export const orderButton = (view, label, path, command, question, lifetime) =>
-  actionButton(label, `${command.type} ${JSON.stringify(command)}`, () => signed(view, path, command, lifetime), question)
+  actionButton(label, `${command.type} ${JSON.stringify(command)}`, () => signed(view, path, command, lifetime), question, needsRight(view, command.type))

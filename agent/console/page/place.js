@@ -2,8 +2,9 @@
 import { call } from './api.js'
 import { h } from './dom.js'
 import { sentence } from './format.js'
-import { field, form, tagsIn } from './forms.js'
+import { field, form } from './forms.js'
 import { card, hostLink, longTable } from './parts.js'
+import { readTags } from './tags.js'
 
 /**
  * @typedef {object} Placement
@@ -19,8 +20,8 @@ import { card, hostLink, longTable } from './parts.js'
 let result
 
 /** @param {import('./forms.js').Entered} entered */
-function requestOf({ text, number }) {
-  return { vcpus: number('vcpus'), memory_mib: number('memory_mib'), count: number('count'), like: text('like') || undefined, tags: tagsIn(text('tags')), reserve_seconds: 0 }
+async function requestOf({ text, number }) {
+  return { vcpus: number('vcpus'), memory_mib: number('memory_mib'), count: number('count'), like: text('like') || undefined, tags: text('tags') ? await readTags(text('tags')) : {}, reserve_seconds: 0 }
 }
 
 /** @param {Placement} placement */
@@ -39,7 +40,7 @@ export function placePage(view) {
   async function find(entered) {
     result = undefined
     try {
-      result = await call('/v1/placements', requestOf(entered))
+      result = await call('/v1/placements', await requestOf(entered))
     } finally {
       view.redraw()
     }

@@ -5,9 +5,10 @@ import { LONGEST, lifetimeForPlan } from './lifetime.js'
 import { digest, hex } from './canon.js'
 import { h } from './dom.js'
 import { count, duration, memory, percent, sentence, share, time } from './format.js'
+import { deliberateForm, field, submitButton } from './forms.js'
 import { actionsOf, hasEnded } from './measures.js'
-import { badge, card, figures, hostLink, longTable, orderButton, planLink, refusals, table, vmLink, withPlans } from './parts.js'
-import { progressNote } from './progress.js'
+import { badge, card, figures, hostLink, longTable, orderButton, planLink, refusals, signed, table, vmLink, withPlans } from './parts.js'
+import { progressNote, warningList } from './progress.js'
 
 /** @typedef {import('./types.js').Plan} Plan @typedef {import('./types.js').Action} Action @typedef {import('./types.js').View} View */
 
@@ -125,16 +126,33 @@ function movesBack(plan) {
 
 /** @param {Plan} plan @param {View} view */
 function buttons(plan, view) {
-  /** @param {string} label @param {string} type @param {Record<string, unknown>} [more] @param {number} [lifetime] */
-  const button = (label, type, path = type, more = {}, lifetime = undefined) =>
-    orderButton(view, label, `/v1/plans/${plan.id}/${path}`, { type, plan: plan.id, digest: plan.digest, ...more }, undefined, lifetime)
-  if (plan.state === 'PENDING_APPROVAL') return [approval(plan, view, button('Reject', 'reject', 'approvals'))]
+  if (plan.state === 'PENDING_APPROVAL') return [approval(plan, view)]
   if (plan.state === 'CANCELLING') return []
   if (!hasEnded(plan.state)) {
-    return [plan.state === 'ONGOING' && button('Pause', 'pause'), plan.state === 'PAUSED' && button('Resume', 'resume'), button('Cancel', 'cancel')]
+    /** @param {string} label @param {string} type */
+    const choice = (label, type) => submitButton(view, type, label, { class: type, value: type, 'data-key': type })
+    return [deliberateForm(`stop ${plan.id}`,
+      ({ text, button: type }) => signed(view, `/v1/plans/${plan.id}/${type}`, { type, plan: plan.id, digest: plan.digest, reason: text('reason') || undefined }),
+      field('Reason (optional)', 'reason', { maxlength: 120 }),
+      h('p', {}, plan.state === 'ONGOING' && choice('Pause', 'pause'), plan.state === 'PAUSED' && choice('Resume', 'resume'), choice('Cancel', 'cancel')))]
   }
   const moves = plan.state === 'ROLLED_BACK' ? [] : movesBack(plan)
-  return moves.length > 0 ? [button('Roll back', 'rollback', 'rollback', { moves }, Math.min(2 * lifetimeForPlan(plan), LONGEST))] : []
+  return moves.length > 0 ? [orderButton(view, 'Roll back', `/v1/plans/${plan.id}/rollback`, { type: 'rollback', plan: plan.id, digest: plan.digest, moves },
+    undefined, Math.min(2 * lifetimeForPlan(plan), LONGEST))] : []
+}
+
+/** The agent's summary, which stands beside the buttons. @param {Plan} plan */
+const consequences = ({ impact, differs = [] }) => h('div', { id: 'impact' },
+  warningList([...impact?.warnings ?? [], ...differs.map((fact) => ({ code: 'changed', message: `changed since the plan was made: ${fact}`, remedy: null }))]),
+  h('ul', {}, (impact?.effects ?? []).map(({ code, message }) => h('li', { 'data-code': code }, message))))
+
+/** @param {Plan} plan @returns {[string, string][]} */
+function costs({ impact, body }) {
+  if (!impact) return []
+  const { actions, steps, duration_ms: ms, stopped_vms: stopped, longest_downtime_ms: downtime } = impact
+  const assumed = body.predicted?.assumed_link_mbps
+  return [['Actions', `${actions} in ${count(steps, 'step')}`], [assumed ? `Duration at an assumed ${assumed} Mbit/s` : 'Expected duration', duration(ms)],
+    stopped > 0 ? ['Stops', count(stopped, 'VM')] : ['Longest downtime', downtime ? duration(downtime) : 'none']]
 }
 
 /** Nothing can be signed unless the digest is that of what is shown. @param {Plan} plan @param {View} view @param {string} own */
@@ -144,11 +162,12 @@ function signature(plan, view, own) {
   const waits = plan.state === 'PENDING_APPROVAL'
   return h('section', { class: 'card sign', id: 'sign' }, h('h2', {}, waits ? 'Your decision' : 'Signatures'),
     h('p', {}, waits && 'Nothing moves until the plan is approved.'),
+    !hasEnded(plan.state) && consequences(plan),
     // Before the approval, the gate's message lists what the approval rules still require.
     waits || !plan.plan_progress ? h('p', {}, withPlans((plan.gate?.message ?? plan.state_reason)?.replace(`plan ${plan.id}: `, ''))) : progressNote(plan.plan_progress),
-    h('ul', {}, plan.approvals.map((one) => h('li', {}, `${one.person}: ${one.verdict}, ${time(one.at)}`, one.ticket && `, ticket ${one.ticket}`,
+    h('ul', {}, plan.approvals.map((one) => h('li', {}, `${one.person}: ${one.verdict}, ${time(one.at)}`, one.ticket && `, ticket ${one.ticket}`, one.reason && `: ${one.reason}`,
       one.verdict === 'approve' && one.expires_at && !hasEnded(plan.state) && `; valid until ${time(one.expires_at)}`))),
-    h(waits ? 'div' : 'p', {}, choices),
+    h('div', {}, choices),
     fits ? h('p', { class: 'small', id: 'digest' }, choices.length > 0 ? 'You sign this digest' : 'Plan digest', ' (verified by this browser): ', h('code', {}, own))
       : h('p', { class: 'warning', id: 'forged' }, `Do not sign: the agent reports the digest ${plan.digest}, but the plan on this page has the digest ${own}.`),
     h('p', { class: 'small' }, 'To check the plan on another host: ', h('code', {}, `skein plan show ${own.slice(0, plan.id.length)}`)))
@@ -156,28 +175,22 @@ function signature(plan, view, own) {
 
 /** Everything below the title. @param {Plan} plan @param {View} view its argument is the plan's ID */
 export async function planParts(plan, view) {
-  const { body, differs = [] } = plan
-  const actions = actionsOf(plan)
-  const pauses = actions.flatMap((one) => (one.type === 'migrate' ? one.estimate?.downtime_ms ?? [] : []))
+  const { body } = plan
   return [
     h('p', { id: 'life' }, badge(plan.state), body.policy?.name ? ` Proposed by the policy ${body.policy.name}` : ' Requested by a user', `, ${time(plan.made_at)}`,
       (plan.origins ?? []).map((one) => `; ${one.person ? `ordered by ${one.person}:` : 'caused by the'} ${one.text}`),
-      plan.expires_at && plan.state === 'PENDING_APPROVAL' && `; expires ${time(plan.expires_at)}`,
-      plan.differs?.length === 0 && '. The VMs have not moved since then, and their destinations are up.'),
+      plan.expires_at && plan.state === 'PENDING_APPROVAL' && `; expires ${time(plan.expires_at)}`),
     h('div', { class: 'beside' },
+      signature(plan, view, hex(await digest('skein.plan/1', body))), // first, so that a phone shows it without scrolling
       h('div', {},
-        figures([['Actions', `${actions.length} in ${count(body.steps.length, 'step')}`],
-          [body.predicted?.assumed_link_mbps ? `Duration at an assumed ${body.predicted.assumed_link_mbps} Mbit/s` : 'Expected duration', duration(body.predicted?.makespan_ms)],
-          ['Longest downtime', pauses.length > 0 ? duration(Math.max(...pauses)) : 'none']]),
+        figures(costs(plan)),
         h('div', {}, (body.predicted?.transfer_notes ?? []).map((note) => h('p', { class: note.startsWith('warning') ? 'warning' : 'small' }, sentence(note)))),
-        h('div', {}, differs.length > 0 && card('Changed since the plan was made', h('ul', { class: 'warning' }, differs.map((fact) => h('li', {}, sentence(fact)))))),
         h('div', {}, body.cautions && card('Warnings', h('ul', { class: 'warning' }, body.cautions.map((one) => h('li', {}, `${one.vms.join(', ')}: ${one.text}.`))))),
         card('Steps', body.steps.map((step, i) => h('div', { class: 'step' },
           h('h3', {}, `Step ${i + 1}`, step.actions.length > 1 && h('span', { class: 'small' }, step.actions[0]?.parameters?.concurrent ? ` at most ${step.actions[0].parameters.concurrent} at a time` : ' in parallel')),
           h('ul', { class: 'steps' }, step.actions.map((action) => move(plan, action)))))),
         beforeAndAfter(plan, view),
-        body.refused.length > 0 && card('Refused migrations', refusals(body.refused))),
-      signature(plan, view, hex(await digest('skein.plan/1', body)))),
+        body.refused.length > 0 && card('Refused migrations', refusals(body.refused)))),
   ]
 }
 

@@ -3,8 +3,9 @@ import { call } from './api.js'
 import { h } from './dom.js'
 import { byName, count, quoted, sentence, time } from './format.js'
 import { modeSwitch } from './forms.js'
-import { badge, card, longTable, orderButton, pageButton, refusals, signedBy, table, vmLink, withPlans } from './parts.js'
-import { setMode } from './policy.js'
+import { actionButton, badge, card, longTable, orderButton, pageButton, refusals, signedBy, table, vmLink, withPlans } from './parts.js'
+import { activateShadow, setMode } from './policy.js'
+import { needsRight, needsRole } from './rights.js'
 
 /**
  * @typedef {{vm: string | null, uuid: string | null, from: string | null, to: string | null, reason: string | null}} Move
@@ -21,7 +22,8 @@ import { setMode } from './policy.js'
  * @property {number} [differed] ... and how often not
  *
  * @typedef {{level: string, emergencies_only?: boolean, person?: string, moves_per_hour?: number, expires_at?: string | null, problem?: string | null}} Level
- * @typedef {{name: string, state: string, active: Version | null, previous: Version | null, shadow: Version | null, retired?: Version | null, run: Run | null, shadow_run: Run | null, automation?: Level, mode?: string, switched?: object | null, built_in?: boolean, shipped_differs?: boolean, configured_params?: Record<string, unknown>}} Policy
+ * @typedef {{name: string, state: string, active: Version | null, previous: Version | null, shadow: Version | null, retired?: Version | null, run: Run | null, shadow_run: Run | null, automation?: Level, mode?: string, switched?: object | null, built_in?: boolean, shipped_differs?: boolean, configured_params?: Record<string, unknown>, revision?: string | null, activity?: {code: string, message: string, at: string | null}, limits?: Limits}} Policy
+ * @typedef {{hosts?: string[], windows?: string[], max_actions?: number, moves_per_hour?: number}} Limits
  */
 
 /** The values of the last evaluation; without one, the values that differ from the defaults. @param {Version} version @param {Run | null} run @param {Policy} policy */
@@ -59,28 +61,36 @@ function differences(active, shadow) {
   return rows.length === 0 ? h('p', {}, 'At the moment, the shadow version would do the same as the active version.') : longTable(['VM', 'Active version', 'Shadow version', 'Reason'], rows, 'VM')
 }
 
-/** @param {Policy} policy */
-function inShadow({ name, run, shadow_run: shadow }) {
+/** @param {Policy} policy @param {import('./types.js').View} view */
+function inShadow(policy, view) {
+  const { name, run, shadow_run: shadow } = policy
   return h('div', {}, h('h3', {}, 'What the shadow version would do'),
     h('p', {}, sentence(shadow?.outcome) || 'The shadow version has not been evaluated yet.'),
     shadow?.outcome && [differences(run?.moves ?? [], shadow.moves ?? []), troubles(shadow),
       h('p', {}, `So far, the shadow version agreed with the active version ${count(shadow.agreed ?? 0, 'time')}, and differed ${count(shadow.differed ?? 0, 'time')}.`)],
-    h('p', { class: 'small' }, 'A shadow version creates no plans. To activate it: ', h('code', {}, `skein policy promote ${quoted(name)}`)))
+    h('p', {}, actionButton('Activate the shadow version', `promote ${name}`, () => activateShadow(view, policy), undefined, needsRight(view, 'policy-promote')),
+      h('span', { class: 'small' }, 'A shadow version creates no plans.')))
 }
 
+/** @param {Limits} limits */
+export const limitsInWords = ({ moves_per_hour: moves = 0, max_actions: actions, hosts, windows }) => [`up to ${count(moves, 'migration')} per hour`,
+  actions && `${count(actions, 'action')} per plan`, hosts?.length && `only on ${hosts.join(', ')}`, windows?.length && `only during ${windows.join(', ')}`].filter(Boolean).join(', ')
+
 /** The automation level, and whether a standing order approves the plans. @param {Policy} policy */
-function automation({ active, automation: level }) {
+function automation({ active, automation: level, limits }) {
   if (level?.problem) return h('p', { class: 'warning' }, `Automation is suspended: ${level.problem}. To resume it, choose auto.`)
   if (!active || !level) return null
   return h('p', { class: 'small' }, level.level === 'auto'
-    ? `Automatic${level.emergencies_only ? ' in emergencies' : ''} until ${level.expires_at ? time(level.expires_at) : 'revoked'}: up to ${count(level.moves_per_hour ?? 0, 'migration')} per hour, signed by ${level.person}.`
-    : 'Not automatic: the plans need approval.')
+    ? `Automatic${level.emergencies_only ? ' in emergencies' : ''} until ${level.expires_at ? time(level.expires_at) : 'revoked'}: ${limitsInWords(limits ?? level)}, signed by ${level.person}.`
+    : ['Not automatic: the plans need approval.', limits?.moves_per_hour ? ` The level auto keeps its limits: ${limitsInWords(limits)}.` : ''])
 }
 
-/** @param {Pick<Policy, 'name' | 'mode' | 'built_in'>} policy @param {import('./types.js').View} view */
-function controls({ name, mode, built_in: isBuiltIn }, view) {
-  const modes = isBuiltIn ? ['manual', 'auto'] : ['off', 'shadow', 'manual', 'auto']
-  return h('p', { class: 'toolbar' }, modeSwitch(`State of ${name}`, modes, mode ?? '', (to) => setMode(view, name, to)), pageButton('Parameters …', 'policy', name))
+/** @param {import('./policy.js').Shown} policy @param {import('./types.js').View} view */
+function controls(policy, view) {
+  const modes = policy.built_in ? ['manual', 'auto'] : ['off', 'shadow', 'manual', 'auto']
+  /** @param {string} to */
+  const rights = (to) => (to === 'manual' ? needsRole(view, ['approver', 'admin']) : needsRight(view, to === 'auto' ? 'order' : 'policy-switch'))
+  return h('p', { class: 'toolbar' }, modeSwitch(`State of ${policy.name}`, modes, policy.mode ?? '', (to) => setMode(view, policy, to), rights), pageButton('Parameters …', 'policy', policy.name))
 }
 
 /** @param {Policy} policy */
@@ -91,17 +101,17 @@ function update({ name, automation: level, shipped_differs: differs }) {
 
 /** @param {Policy} policy @param {import('./types.js').View} view */
 function one(policy, view) {
-  const { run } = policy
+  const { run, activity } = policy
   const refused = run?.refused ?? []
   return card([policy.name, ' ', badge(policy.state)],
     controls(policy, view),
-    h('p', {}, run?.outcome ? [...withPlans(run.outcome), h('span', { class: 'small' }, ` (${time(run.at)})`)] : policy.state === 'resting' ? 'The policy is idle until it is needed.' : 'The policy is not being evaluated.'),
+    h('p', { 'data-code': activity?.code }, withPlans(activity?.message), activity?.at && h('span', { class: 'small' }, ` (${time(activity.at)})`)),
     automation(policy),
     update(policy),
     troubles(run),
     h('div', {}, refused.length > 0 && h('details', {}, h('summary', {}, `${count(refused.length, 'move')} refused`), refusals(refused))),
     versions(policy),
-    policy.shadow && inShadow(policy))
+    policy.shadow && inShadow(policy, view))
 }
 
 /** @param {{person: string, since: string, reason: string | null} | null} paused @param {import('./types.js').View} view */

@@ -2,79 +2,68 @@
 import { call, callBehind } from './api.js'
 import { h } from './dom.js'
 import { byName, count, sentence } from './format.js'
-import { choice, field, form } from './forms.js'
-import { ACCEPTED, card, longTable, refusals, say, submit, unready } from './parts.js'
+import { choice, field, form, submitButton } from './forms.js'
+import { card, longTable, refusals, say, signed, unready } from './parts.js'
+import { needsRight } from './rights.js'
 
 /**
- * @typedef {import('./types.js').View} View @typedef {import('./policies.js').Policy} Policy
+ * @typedef {import('./types.js').View} View @typedef {import('./policies.js').Policy} Policy @typedef {Partial<Policy> & {name: string}} Shown
  * @typedef {{type: string, default: unknown, min?: number | string, max?: number | string, unit?: string, doc?: string, choices?: string, main?: boolean}} Parameter
- * @typedef {{digest: string, class: string, description?: string, source: string, parameters: Record<string, Parameter>}} Version
- * @typedef {{policy: string, digest: string, policy_digest?: string, moves_per_hour: number, until_revoked?: boolean} & Record<string, unknown>} Order
+ * @typedef {{digest: string, class: string, description?: string, source: string, parameters: Record<string, Parameter>, limits: Record<string, unknown>}} Version
  */
 
-// The defaults and the copied limits are those of skein policy auto.
-const MOVES = 60
-const DRAIN_MOVES = 200
-const MOVES_MAX = 1000
 const MAIN_PARAMETERS = 5 // of a policy that marks none as main
-const LIMITS = ['moves_per_hour', 'hosts', 'max_actions', 'windows', 'rollback', 'alerts_from']
 /** @type {Record<string, string>} */
 const UNITS = { celsius: '°C', percent: '%' }
 
-/** A shipped policy that the cluster has never run has no record. @param {string} name @returns {Promise<Partial<Policy>>} */
-const readPolicy = async (name) => (await call('/v1/policies')).policies.find((/** @type {Policy} */ one) => one.name === name) ?? {}
+/** A shipped policy that the cluster has never run has no record. @param {string} name @returns {Promise<Shown>} */
+export const readPolicy = async (name) => (await call('/v1/policies')).policies.find((/** @type {Policy} */ one) => one.name === name) ?? { name }
 
-/** @param {string} policy @param {Record<string, unknown>} params */
-const versionRequest = (policy, params) => ({ kind: 'version', policy, params })
+/** Without a digest, the agent takes the shipped version. @param {string} policy @param {string | undefined} digest @param {Record<string, unknown>} params */
+const versionRequest = (policy, digest, params) => ({ kind: 'version', policy, digest, params })
 
-/** A rolling update is listed as an order too, but names no version. @param {string} name @returns {Promise<Order[]>} */
-const ordersOf = async (name) => (await call('/v1/orders')).orders.filter((/** @type {Order} */ one) => one.policy === name && one.policy_digest)
-
-/** Signs a standing order that lasts until it is revoked. @param {View} view @param {string} name @param {Version} version */
-async function automate(view, name, version) {
-  const orders = await ordersOf(name)
-  const current = orders.findLast((one) => one.until_revoked) ?? orders.findLast((one) => one.moves_per_hour > 0) ?? orders.at(-1)
-  const limits = Object.fromEntries(LIMITS.flatMap((key) => (current?.[key] ? [[key, current[key]]] : [])))
-  if (current?.until_revoked && current.classes) limits.classes = current.classes // a new version must not widen the approval
-  const moves = Math.max(version.class === 'drain' ? DRAIN_MOVES : MOVES, Math.min(view.fleet.status.vms, MOVES_MAX))
-  await submit(view, '/v1/orders', { type: 'order', name, policy: name, policy_digest: version.digest, until_revoked: true, moves_per_hour: moves, rollback: false, ...limits })
+/**
+ * Signs the one command that gives a policy its level and its version. The agent refuses it if the policy is no longer as the page shows it.
+ * @param {View} view @param {Shown} policy @param {string} level off, shadow, manual, on or auto @param {Version} [version] required for auto
+ */
+function setLevel(view, { name, revision }, level, version) {
+  const common = { policy: name, expected: revision ?? undefined }
+  if (level !== 'auto') return signed(view, '/v1/policies', { type: 'policy-switch', ...common, to: level, digest: version?.digest }, undefined, version?.source)
+  return signed(view, '/v1/orders', { type: 'order', ...common, name, policy_digest: version?.digest, until_revoked: true, activate: true, ...version?.limits }, undefined, version?.source)
 }
 
-/** @param {View} view @param {string} type @param {string} name @param {Version} version */
-const store = (view, type, name, { digest, source }) => submit(view, '/v1/policies', { type, policy: name, digest, source })
-
-/** @param {View} view @param {string} name @param {string} mode off, shadow, manual or auto */
-export async function setMode(view, name, mode) {
-  const policy = await readPolicy(name)
-  /** @param {string} to */
-  const switchTo = (to) => submit(view, '/v1/policies', { type: 'policy-switch', policy: name, to })
-  if (mode === 'off') return switchTo(mode).then(() => ACCEPTED)
-  /** @type {Version} */
-  const version = await call('/v1/previews', versionRequest(name, {}))
-  if (mode === 'shadow') {
-    if (!policy.active && !policy.shadow) await store(view, 'policy-shadow', name, version)
-    return switchTo(mode).then(() => ACCEPTED)
-  }
-  const isActive = version.digest === policy.active?.digest
-  if (mode === 'auto' && !(isActive && policy.automation?.level === 'auto' && !policy.automation.expires_at)) await automate(view, name, version)
-  if (mode === 'manual') {
-    for (const order of await ordersOf(name)) if (order.moves_per_hour > 0) await submit(view, '/v1/orders', { type: 'order-remove', order: order.digest })
-  }
-  if (!isActive) await store(view, 'policy-promote', name, version)
-  if (policy.switched) await switchTo('on')
-  return ACCEPTED
+/** The active version stays. A trial in shadow mode is activated only if there is no other. @param {View} view @param {Shown} policy @param {string} mode */
+export async function setMode(view, policy, mode) {
+  const stored = policy.active ?? policy.shadow ?? policy.retired
+  const hasVersion = policy.active || policy.built_in || (mode === 'shadow' && policy.shadow)
+  if (mode === 'off' || (hasVersion && mode !== 'auto')) return setLevel(view, policy, mode)
+  return setLevel(view, policy, mode, await call('/v1/previews', versionRequest(policy.name, stored?.digest, {})))
 }
 
-/** The leader loads the new version before anything is signed. @param {View} view @param {string} name @param {Record<string, unknown>} params */
-async function setParameters(view, name, params) {
+/** A time-limited standing order cannot be carried over to another version. @param {Shown} policy */
+function levelToKeep({ mode = 'manual', automation, active }) {
+  if (mode === 'auto' && automation?.expires_at) return 'on'
+  if (automation?.level === 'suspended' && mode === 'manual') return 'on'
+  return mode === 'off' && !active ? 'manual' : mode
+}
+
+/** @param {View} view @param {Shown} policy */
+export async function activateShadow(view, policy) {
+  const isAutomatic = policy.automation?.level === 'auto' && !policy.automation.expires_at
+  return setLevel(view, policy, isAutomatic ? 'auto' : 'on', await call('/v1/previews', versionRequest(policy.name, policy.shadow?.digest, {})))
+}
+
+/**
+ * The leader loads the new version before anything is signed.
+ * @param {View} view @param {Shown} policy @param {string | undefined} digest of the version that the form shows @param {Record<string, unknown>} params @param {boolean} isTrial
+ */
+async function setParameters(view, policy, digest, params, isTrial) {
   if (Object.keys(params).length === 0) return 'No value was changed.'
-  /** @type {[Version, Partial<Policy>]} */
-  const [version, { automation, mode, shadow }] = await Promise.all([call('/v1/previews', versionRequest(name, params)), readPolicy(name)])
-  if (mode === 'shadow' && shadow) return store(view, 'policy-shadow', name, version).then(() => ACCEPTED)
-  const automatic = automation?.level === 'auto'
-  if (automatic && !automation.expires_at) await automate(view, name, version) // first, so that a refusal changes nothing
-  await store(view, 'policy-promote', name, version)
-  return automatic && automation.expires_at ? `${ACCEPTED} The time-limited standing order does not cover the new version, so the plans need approval.` : ACCEPTED
+  /** @type {Version} */
+  const version = await call('/v1/previews', versionRequest(policy.name, digest, params))
+  if (!isTrial) return setLevel(view, policy, levelToKeep(policy), version)
+  if (policy.mode === 'off') return setLevel(view, policy, 'shadow', version)
+  return signed(view, '/v1/policies', { type: 'policy-shadow', policy: policy.name, digest: version.digest, source: version.source, expected: policy.revision ?? undefined })
 }
 
 /** @param {string} name @param {Parameter} declared @param {string} value */
@@ -102,11 +91,11 @@ function inDeclaredOrder({ parameters, source }) {
 let preview
 addEventListener('hashchange', () => { preview = null })
 
-/** @param {View} view @param {string} name @param {Record<string, unknown>} params */
-async function previewPlan(view, name, params) {
+/** @param {View} view @param {string} name @param {string | undefined} digest @param {Record<string, unknown>} params */
+async function previewPlan(view, name, digest, params) {
   say('Planning …')
   /** @type {{plan: import('./types.js').Plan['body']}} */
-  const { plan } = await call('/v1/previews', { ...versionRequest(name, params), plan: true })
+  const { plan } = await call('/v1/previews', { ...versionRequest(name, digest, params), plan: true })
   const actions = plan.steps.flatMap((step) => step.actions)
   const values = Object.entries(params).map(([key, value]) => `${key} = ${value}`).join(', ') || 'the current values'
   preview = card(`Preview with ${values}`,
@@ -122,11 +111,11 @@ async function previewPlan(view, name, params) {
 export async function policyPage(view) {
   const name = view.argument
   const title = h('h1', {}, `Parameters of ${name}`)
-  /** @type {Version | Error | undefined} */
-  const version = callBehind('/v1/previews', versionRequest(name, {}), view.redraw, 60_000)
   const policy = await readPolicy(name)
+  const last = (policy.mode === 'shadow' ? policy.shadow : null) ?? policy.active ?? policy.shadow ?? policy.retired // the version that ran last
+  /** @type {Version | Error | undefined} */
+  const version = callBehind('/v1/previews', versionRequest(name, last?.digest, {}), view.redraw, 60_000)
   if (version === undefined || version instanceof Error) return [title, unready(version)]
-  const last = (policy.mode === 'shadow' ? policy.shadow : null) ?? policy.active ?? policy.shadow ?? policy.retired // the version that ran last, selected as the leader does
   const set = { ...policy.configured_params, ...last?.params }
   const all = inDeclaredOrder(version).map(([key, declared]) => ({ key, declared, value: String(set[key] ?? declared.default) }))
   /** @param {import('./forms.js').Entered} entered */
@@ -136,9 +125,13 @@ export async function policyPage(view) {
   const others = all.filter((one) => !main.includes(one))
   /** @param {typeof all} list */
   const fields = (list) => list.map(({ key, declared, value }) => parameterField(key, declared, value))
+  /** @param {import('./forms.js').Entered} entered */
+  const save = (entered) => (entered.button === 'preview' ? previewPlan(view, name, last?.digest, changes(entered))
+    : setParameters(view, policy, last?.digest, changes(entered), entered.button === 'trial'))
   return [title, h('p', { class: 'description' }, version.description), card('Values', all.length === 0 ? h('p', {}, 'This policy has no parameters.') : [
     h('p', { class: 'small' }, policy.active || policy.shadow ? 'Saving creates a new version of the policy, which stays off, in shadow mode, manual or automatic.' : 'Saving activates the policy. Its plans need approval.'),
-    form(`parameters ${last?.digest}`, (entered) => (entered.button === 'preview' ? previewPlan : setParameters)(view, name, changes(entered)), fields(main),
+    form(`parameters ${last?.digest}`, save, fields(main),
       others.length > 0 && h('details', { class: 'parameters' }, h('summary', {}, count(others.length, 'more parameter')), fields(others)),
-      h('button', { class: 'best' }, 'Save the parameters'), h('button', { value: 'preview' }, 'Preview the plan'))]), preview]
+      submitButton(view, policy.mode === 'shadow' ? 'policy-shadow' : 'policy-promote', 'Save the parameters', { class: 'best' }),
+      policy.mode !== 'shadow' && h('button', { value: 'trial', ...needsRight(view, 'policy-shadow') }, 'Try in shadow mode'), h('button', { value: 'preview' }, 'Preview the plan'))]), preview]
 }

@@ -1,15 +1,20 @@
-/** The BMC and the wake test of each host. */
-import { callBehind } from './api.js'
+/** Power saving and its pause, and the BMC and the wake test of each host. */
+import { agentTime, callBehind } from './api.js'
 import { h } from './dom.js'
-import { byName, duration, moment, sentence } from './format.js'
+import { byName, duration, moment, sentence, time } from './format.js'
+import { field, form } from './forms.js'
 import { stateOf } from './measures.js'
-import { badge, card, hostLink, longTable, unready } from './parts.js'
+import { actionButton, badge, card, hostLink, longTable, pageButton, signed, unready, withPlans } from './parts.js'
+import { setMode } from './policy.js'
+import { needsRight, needsRole } from './rights.js'
 
 /** @typedef {{host: string, verified: boolean, checked_by?: string, error?: string}} Bmc @typedef {import('./types.js').Host} Host */
 
 const HOSTS = '/v1/hosts?fields=name,state,alive,voter,power.last_wake_proof,power.wake_seconds,power.stays_awake'
 const TEST_FAILURES = ['SKEIN_WAKE_FAILED', 'SKEIN_STANDBY_FAILED']
 const REFRESH = 15_000
+const POLICY = 'night_consolidation'
+const PAUSE_KEY = 'power.paused_until'
 
 /** @param {Bmc | undefined} bmc */
 function describeBmc(bmc) {
@@ -36,4 +41,42 @@ export function powerCard(view, only) {
   const rows = hosts.filter((host) => only === undefined || host.name === only).sort((a, b) => byName(a.name, b.name)).map((host) =>
     [hostLink(host.name), badge(stateOf(host)), describeBmc(bmcOf.get(host.name)), describeWakeTest(host, view.fleet.status.health), sentence(host.power?.stays_awake)])
   return card(title, h('div', { id: 'power' }, longTable(['Host', 'State', 'BMC', 'Wake test', 'Stays awake because'], rows, 'host')))
+}
+
+/** The next moment with this time of day in the reader's zone. @param {string} clock such as 08:00 */
+function nextTime(clock) {
+  const [hours = 0, minutes = 0] = clock.split(':').map(Number)
+  const at = new Date(agentTime())
+  at.setHours(hours, minutes, 0, 0)
+  if (at.getTime() <= agentTime()) at.setDate(at.getDate() + 1)
+  return at.toISOString().replace('.000', '')
+}
+
+/** @param {import('./types.js').View} view @param {string | undefined} until */
+function pause(view, until) {
+  /** @param {string | null} value */
+  const set = (value) => signed(view, '/v1/config', { type: 'config-set', values: { [PAUSE_KEY]: value } })
+  if (until && Date.parse(until) > agentTime()) {
+    return h('p', {}, actionButton('Resume power saving', 'resume-saving', () => set(null), undefined, needsRole(view, ['admin'])),
+      h('span', { class: 'warning' }, `Paused until ${time(until)}. All hosts stay awake.`))
+  }
+  return form('pause saving', ({ text }) => set(nextTime(text('until'))), field('Keep all hosts awake until', 'until', { type: 'time', value: '08:00', required: true }),
+    h('button', needsRole(view, ['admin']), 'Pause power saving'))
+}
+
+/** @param {import('./types.js').View} view */
+export function savingCard(view) {
+  const title = 'Power saving'
+  const responses = ['/v1/policies', '/v1/config'].map((path) => callBehind(path, undefined, view.redraw, REFRESH))
+  for (const response of responses) if (response === undefined || response instanceof Error) return card(title, unready(response))
+  const [{ policies }, { settings }] = /** @type {[{policies: import('./policies.js').Policy[]}, {settings: {key: string, value: string}[]}]} */ (responses)
+  /** @type {import('./policy.js').Shown} */
+  const policy = policies.find((one) => one.name === POLICY) ?? { name: POLICY }
+  const mode = policy.mode ?? 'off'
+  const question = `Let ${POLICY} migrate VMs and power hosts off without approval? A host sleeps only after it has passed the wake test on its page.`
+  return card([`${title} `, badge(mode)],
+    h('p', {}, policy.activity && [`${POLICY}: `, ...withPlans(policy.activity.message)]),
+    h('p', {}, mode !== 'auto' && actionButton('Switch power saving on', `auto ${POLICY}`, () => setMode(view, policy, 'auto'), question, needsRight(view, 'order')),
+      pageButton('Parameters …', 'policy', POLICY)),
+    h('div', { id: 'pause' }, pause(view, settings.find((one) => one.key === PAUSE_KEY)?.value)))
 }

@@ -1,8 +1,10 @@
 /** The newest roll (`skein roll`): the fleet is worked on host by host. */
 import { h } from './dom.js'
-import { count, sentence, time } from './format.js'
-import { badge, card, hostLink, longTable, orderButton } from './parts.js'
+import { byName, count, sentence, time } from './format.js'
+import { checkbox, deliberateForm, field, submitButton } from './forms.js'
+import { badge, card, hostLink, longTable, orderButton, signed } from './parts.js'
 import { progressNote } from './progress.js'
+import { HOUR } from './sign.js'
 
 /**
  * @typedef {{host: string, stage: string, failed: boolean, moves: number, vms: number, message: string}} RollHost
@@ -11,7 +13,7 @@ import { progressNote } from './progress.js'
 
 /** What needs a look comes first. */
 const STAGES = ['working', 'draining', 'asked', 'waiting', 'done', 'left-out', 'skipped']
-const ENDED = ['done', 'left-out', 'skipped']
+const PASSED_OVER = ['left-out', 'skipped']
 
 /** @param {Roll} roll @param {import('./types.js').View} view */
 function buttons({ id, state, over, hosts }, view) {
@@ -26,13 +28,30 @@ function buttons({ id, state, over, hosts }, view) {
 /** @param {Roll} roll @param {import('./types.js').View} view */
 export function rollCard(roll, view) {
   const hosts = [...roll.hosts].sort((a, b) => Number(b.failed) - Number(a.failed) || STAGES.indexOf(a.stage) - STAGES.indexOf(b.stage))
-  const ended = hosts.filter((one) => ENDED.includes(one.stage)).length
+  const updated = hosts.filter((one) => one.stage === 'done' && !one.failed).length
+  const skipped = hosts.filter((one) => PASSED_OVER.includes(one.stage)).length
   return card([`Rolling update: ${roll.program} `, badge(roll.state)],
     h('p', { class: 'small' }, `Started by ${roll.person}, ${time(roll.since)}`),
-    h('p', {}, h('progress', { max: hosts.length, value: ended, 'aria-label': 'Finished hosts' }),
-      `${ended} of ${count(hosts.length, 'host')} finished, with ${count(roll.moves, 'migration')}.`),
+    h('p', {}, h('progress', { max: hosts.length, value: updated, 'aria-label': 'Updated hosts' }),
+      `${updated} of ${count(hosts.length, 'host')} updated${skipped > 0 ? `, ${skipped} skipped` : ''}, with ${count(roll.moves, 'migration')}.`),
     roll.progress ? progressNote(roll.progress) : h('p', { class: roll.state === 'stopped' && 'warning' }, sentence(roll.message)),
     longTable(['Host', 'Stage', 'VMs migrated', 'Current VMs', 'Details'],
       hosts.map((one) => [hostLink(one.host), badge(one.failed ? 'failed' : one.stage), one.moves, one.vms, sentence(one.message)]), 'host'),
     h('p', {}, buttons(roll, view)))
+}
+
+const LIFETIME = 24 * HOUR // the default of skein roll start
+
+/** @param {import('./types.js').View} view */
+export function startRollCard(view) {
+  const names = view.fleet.hosts.map((host) => host.name).sort(byName)
+  /** @param {import('./forms.js').Entered} entered */
+  const start = async ({ text, all }) => {
+    if (all('hosts').length === 0) throw new Error('Choose at least one host.')
+    return signed(view, '/v1/roll', { type: 'roll', hosts: all('hosts'), program: text('program'), reason: text('reason') || undefined }, LIFETIME)
+  }
+  return card('Rolling update', h('details', {}, h('summary', {}, 'Start a rolling update …'),
+    h('p', {}, 'Skein drains one host at a time, runs the script from that host’s hooks/roll directory, and returns the host to service. Your signature approves these migrations for 24 hours.'),
+    deliberateForm('roll', start, field('Script', 'program', { required: true, placeholder: 'patch', size: 12 }), field('Reason', 'reason', { maxlength: 120 }),
+      h('p', {}, names.map((name) => checkbox(`${name} `, 'hosts', { value: name, checked: true }))), submitButton(view, 'roll', 'Start the rolling update'))))
 }

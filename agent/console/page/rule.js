@@ -2,9 +2,9 @@
 import { call, vmNames } from './api.js'
 import { h } from './dom.js'
 import { sentence, time } from './format.js'
-import { choice, DURATIONS, field, form, listOf, tagsIn } from './forms.js'
+import { choice, DURATIONS, field, form, listOf, submitButton } from './forms.js'
 import { card, signed } from './parts.js'
-import { tagText } from './tags.js'
+import { readTags, tagText } from './tags.js'
 
 /** @typedef {import('./types.js').View} View @typedef {import('./rules.js').Terms} Terms @typedef {import('./rules.js').Rule} Rule @typedef {import('./forms.js').Entered} Entered */
 
@@ -49,13 +49,13 @@ async function uuidsOf(text, known) {
 /** Members that the form does not show keep their values, unless they belong to another type. @param {Entered} entered @param {Terms | undefined} old */
 async function termsOf({ text, number }, old) {
   /** @param {string} name */
-  const tags = (name) => (text(name) ? tagsIn(text(name)) : undefined)
+  const tags = (name) => (text(name) ? readTags(text(name)) : undefined)
   const selects = text('select') || text('each') || old?.without_tags
   const kept = text('type') === old?.type ? old : { weight: old?.weight, without_tags: old?.without_tags }
   if (text('vms') ? text('select') : !selects) throw new Error('Enter either the names of the VMs or their tags.')
   return { ...kept, ...(text('vms') && { without_tags: undefined }), name: text('name'), type: text('type'), enforcement: text('enforcement'), scope: text('scope') || undefined, each: text('each') || undefined,
-    vms: text('vms') ? await uuidsOf(text('vms'), old?.vms ?? []) : undefined, select: tags('select'), apart_from: tags('apart_from'),
-    hosts: text('hosts') ? listOf(text('hosts')) : undefined, select_hosts: tags('select_hosts'), minimum: number('minimum'), maximum: number('maximum') }
+    vms: text('vms') ? await uuidsOf(text('vms'), old?.vms ?? []) : undefined, select: await tags('select'), apart_from: await tags('apart_from'),
+    hosts: text('hosts') ? listOf(text('hosts')) : undefined, select_hosts: await tags('select_hosts'), minimum: number('minimum'), maximum: number('maximum') }
 }
 
 /** @param {string} type @param {Partial<Terms>} old */
@@ -81,7 +81,7 @@ function lastingSuspension(old) {
 function suspension({ rule, until, message }, view) {
   return card('Suspend the rule', h('p', { class: 'warning' }, sentence(message)), h('p', {}, until && `The rule is suspended until ${time(until)}.`),
     form('suspend', ({ text, number }) => signed(view, '/v1/rules', { type: 'rule-set', rule, suspend: text('suspend'), seconds: number('seconds') }),
-      choice('Treat it as', 'suspend', [['off', 'off'], ['should', 'should']]), choice('For', 'seconds', DURATIONS), h('button', { class: 'suspend' }, 'Suspend')))
+      choice('Treat it as', 'suspend', [['off', 'off'], ['should', 'should']]), choice('For', 'seconds', DURATIONS), submitButton(view, 'rule-set', 'Suspend', { class: 'suspend' })))
 }
 
 /** @param {View} view */
@@ -112,6 +112,6 @@ export async function rulePage(view) {
       field('VMs', 'vms', { placeholder: 'db1, db2', value: old ? vmText((old.rule.vms ?? []).map((uuid, i) => ({ name: old.vms[i], uuid }))) : draft.vms }),
       field('or VMs with these tags', 'select', { placeholder: 'role=db', value: tagText(old?.rule.select) }),
       field('Separately for each (optional)', 'each', { placeholder: 'owner, or tag:service', value: old?.rule.each }),
-      h('div', {}, furtherFields(type, old?.rule ?? {})), h('button', { class: 'best' }, old ? 'Save the rule' : 'Add the rule')))),
+      h('div', {}, furtherFields(type, old?.rule ?? {})), submitButton(view, 'rule-set', old ? 'Save the rule' : 'Add the rule', { class: 'best' })))),
     old?.mode && suspension(old, view)]
 }

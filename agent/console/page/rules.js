@@ -4,6 +4,7 @@ import { h } from './dom.js'
 import { byName, sentence, time } from './format.js'
 import { modeSwitch } from './forms.js'
 import { badge, card, hostLink, listed, longTable, orderButton, pageButton, signed, vmLink } from './parts.js'
+import { needsRight } from './rights.js'
 import { taggedHosts, tagText } from './tags.js'
 
 /**
@@ -15,7 +16,8 @@ import { taggedHosts, tagText } from './tags.js'
 /** @param {Rule} one @param {View} view */
 function ruleSwitch({ name, rule, mode, until }, view) {
   return [modeSwitch(`Enforcement of ${name}`, ['must', 'should', 'off'], mode, (to) =>
-    signed(view, '/v1/rules', to === 'off' ? { type: 'rule-set', rule, suspend: to } : { type: 'rule-set', rule: { ...rule, enforcement: to } })), until && ` until ${time(until)}`]
+    signed(view, '/v1/rules', to === 'off' ? { type: 'rule-set', rule, suspend: to } : { type: 'rule-set', rule: { ...rule, enforcement: to } }),
+  () => needsRight(view, 'rule-set')), until && ` until ${time(until)}`]
 }
 
 /** @param {Rule} one @param {View} view */

@@ -2,7 +2,8 @@
 import { call } from './api.js'
 import { h } from './dom.js'
 import { checkbox, field, form } from './forms.js'
-import { ACCEPTED, actionButton, card, longTable, orderButton, signed, table } from './parts.js'
+import { ACCEPTED, actionButton, card, longTable, orderButton, previewed, signed, table } from './parts.js'
+import { needsRight, needsRole } from './rights.js'
 import { seal } from './sign.js'
 
 /** @typedef {import('./types.js').View} View @typedef {{key: string, value: string, source: string}} Setting @typedef {{name: string, roles: string[]}} User */
@@ -24,7 +25,7 @@ async function test(envelope) {
 async function addReceiver(view, receivers, { text, reset }) {
   const key = `${RECEIVER}.${text('receiver')}`
   if (receivers.some((one) => one.key === key)) throw new Error(`The receiver ${text('receiver')} already exists. Remove it first, or choose another name.`)
-  const envelope = await seal({ type: 'config-set', values: { [key]: text('address') } }, view.session)
+  const envelope = await seal({ ...await previewed(view, { type: 'config-set', values: { [key]: text('address') } }) }, view.session)
   const tested = await test(envelope)
   await call('/v1/config', envelope)
   reset()
@@ -40,24 +41,44 @@ function receiversCard({ settings, version }, view) {
   /** @param {Setting} one */
   const remove = ({ key, source }) => (source === 'cluster' ? orderButton(view, 'Remove', '/v1/config', { type: 'config-set', values: { [key]: null } }, `Remove the receiver ${key}?`) : `set in ${source}`)
   /** @param {import('./forms.js').Entered} entered */
-  const save = async ({ text }) => {
+  const save = async ({ text, reset }) => {
     const changed = Object.keys(LINKS_AND_MAIL).filter((key) => text(key) !== valueOf(key))
-    return changed.length === 0 ? 'No value was changed.' : signed(view, '/v1/config', { type: 'config-set', values: Object.fromEntries(changed.map((key) => [key, text(key) || null])) })
+    if (changed.length === 0) return 'No value was changed.'
+    const done = await signed(view, '/v1/config', { type: 'config-set', values: Object.fromEntries(changed.map((key) => [key, text(key) || null])) })
+    reset() // a field follows its setting only until it is edited, so it would otherwise undo a later change by someone else
+    return done
   }
   return card('Notifications',
     h('div', {}, receivers.length === 0 ? h('p', {}, 'No receiver is configured, so nobody is notified of failures.')
       : [table(['Receiver', 'Address', 'Action'], receivers.map((one) => [one.key, one.value, remove(one)])),
-          h('p', {}, actionButton('Send a test notification', 'config-test', async () => test(await seal({ type: 'config-test', version }, view.session))))]),
+          h('p', {}, actionButton('Send a test notification', 'config-test', async () => test(await seal({ type: 'config-test', version }, view.session)), undefined, needsRight(view, 'config-test')))]),
     form('receiver', (entered) => addReceiver(view, receivers, entered), field('Name', 'receiver', { required: true, placeholder: 'ops', size: 10 }),
-      field('Address', 'address', { required: true, placeholder: 'slack:https://…', size: 36 }), h('button', {}, 'Test and add')),
+      field('Address', 'address', { required: true, placeholder: 'slack:https://…', size: 36 }), h('button', needsRole(view, ['admin']), 'Test and add')),
     h('p', { class: 'small' }, 'An address is a webhook URL, or starts with slack:, mattermost:, teams:, ntfy: or mail:. Skein never shows a webhook’s URL again.'),
-    form('notices', save, Object.entries(LINKS_AND_MAIL).map(([key, label]) => field(label, key, { value: valueOf(key) })), h('button', {}, 'Save')))
+    form('notices', save, Object.entries(LINKS_AND_MAIL).map(([key, label]) => field(label, key, { value: valueOf(key) })), h('button', needsRole(view, ['admin']), 'Save')))
+}
+
+/** The settings that no other card shows. @param {Setting[]} settings */
+function clusterCard(settings) {
+  const rows = settings.filter(({ key, source }) => source === 'cluster' && !key.startsWith(RECEIVER) && !(key in LINKS_AND_MAIL)).map(({ key, value }) => [h('code', {}, key), value])
+  return card('Cluster settings', rows.length === 0 ? h('p', {}, 'All other settings have their defaults.') : longTable(['Setting', 'Value'], rows, 'setting'),
+    h('p', { class: 'small' }, 'To change a setting: ', h('code', {}, 'skein config set KEY VALUE')))
+}
+
+/** Asks the user if the change would end something that the other user has signed. @param {{verb: string, name: string, roles: string | undefined}} request */
+async function confirmEffects(request) {
+  /** @type {{preview?: {ends?: {kind: string, name: string, user: string}[] | null}}} */
+  const { preview } = await call('/console/users', { ...request, dry_run: true })
+  const ends = preview?.ends === null ? ['Skein cannot list what this change ends.'] : (preview?.ends ?? []).map(({ kind, name, user }) => `This ends the ${kind} ${name} of ${user}.`)
+  if (ends.length > 0 && !confirm(`${ends.join('\n')}\n\nSign it anyway?`)) throw new Error('Nothing was signed.')
 }
 
 /** The roster is in the identity directory, so `skein console` makes the change. @param {View} view @param {string} verb @param {string} name @param {string[]} [roles] */
 async function changeUser(view, verb, name, roles) {
   if (roles?.length === 0) throw new Error('Choose at least one role.')
-  const { effective, directory } = await call('/console/users', { verb, name, roles: roles?.join(',') })
+  const request = { verb, name, roles: roles?.join(',') }
+  if (verb !== 'add') await confirmEffects(request)
+  const { effective, directory } = await call('/console/users', request)
   view.refresh()
   if (!effective) return 'The change needs the signature of another admin. The terminal of skein console shows the next steps.'
   return directory ? `Added ${name}. Give the directory ${directory} on this machine to ${name}, who installs it with skein context import.` : 'The change is in effect.'
@@ -74,7 +95,7 @@ function usersCard(users, view) {
   }
   /** @param {User} user */
   const row = ({ name, roles }) => [name, form(`user ${name} ${roles}`, ({ all }) => changeUser(view, 'set', name, all('roles')), roleBoxes(roles), h('button', {}, 'Save the roles'),
-    actionButton('Remove', `remove ${name}`, () => changeUser(view, 'remove', name), `Remove the user ${name}? The automation, exceptions, holds, freezes and join tokens that this user signed end.`))]
+    actionButton('Remove', `remove ${name}`, () => changeUser(view, 'remove', name), `Remove the user ${name}?`))]
   return card('Users', longTable(['Name', 'Roles'], users.map(row), 'user'),
     form('new user', ({ text, all, reset }) => changeUser(view, 'add', text('user'), all('roles')).then((done) => (reset(), done)),
       field('Name', 'user', { required: true, size: 12 }), roleBoxes(['viewer']), h('button', {}, 'Add the user')))
@@ -83,5 +104,5 @@ function usersCard(users, view) {
 /** @param {View} view */
 export async function settingsPage(view) {
   const [config, { users }] = await Promise.all([call('/v1/config'), call('/v1/users')])
-  return [h('h1', {}, 'Settings'), receiversCard(config, view), usersCard(users, view)]
+  return [h('h1', {}, 'Settings'), receiversCard(config, view), clusterCard(config.settings), usersCard(users, view)]
 }

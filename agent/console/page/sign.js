@@ -14,6 +14,7 @@ import { canonical, digest } from './canon.js'
  * @property {string} [host]         the agent that serves the page
  * @property {string[]} domains      relying parties of the roster's passkeys
  * @property {string} [key]          of `skein console`: what lets this tab in from now on
+ * @property {boolean} [can_sign_out] false with a client certificate, which the browser keeps presenting
  * @property {boolean} [changes_users] `skein console` has the identity directory
  * @property {number} [lifetime_ms]  of every signature, if `skein console` has --lifetime
  * @property {string} challenge      to be signed to begin a session; "" where none is needed

@@ -7,7 +7,8 @@ import { createPasskey, domainOf, signIn } from './sign.js'
 
 /** @param {Session} session @param {() => Promise<void>} then */
 export function signInPage(session, then) {
-  const click = () => void attempt(() => signIn().then(then).then(() => ''))
+  /** @param {Event} event */
+  const click = (event) => void attempt(event, () => signIn().then(then).then(() => ''))
   return [h('div', { class: 'card narrow' }, h('h1', {}, `Sign in to ${session.cluster}`),
     h('p', {}, 'Use a passkey that an admin has added to the cluster’s roster. You can also use your client certificate.'),
     h('p', {}, h('button', { type: 'button', class: 'approve', click }, 'Sign in with a passkey')),
@@ -20,7 +21,7 @@ export function passkeyPage(session) {
   const submit = (event) => {
     event.preventDefault()
     const name = String(new FormData(/** @type {HTMLFormElement} */ (event.target)).get('name')).trim()
-    void attempt(async () => {
+    void attempt(event, async () => {
       const entry = JSON.stringify(await createPasskey(name, session), null, 2)
       patch('made', h('p', {}, 'Save this text as passkey.json. It contains no secret.'), h('pre', { id: 'passkey' }, entry),
         h('p', {}, 'An admin then runs ', h('code', {}, 'skein roster set --passkey passkey.json'), '.'))

@@ -2,7 +2,7 @@
 import { call, callSeldom } from './api.js'
 import { h } from './dom.js'
 import { byName } from './format.js'
-import { field, form } from './forms.js'
+import { field, form, submitButton } from './forms.js'
 import { card, orderButton, signed } from './parts.js'
 
 /** @typedef {{kind: string, id: string, key: string, value: string, person: string}} SignedTag */
@@ -29,22 +29,26 @@ export const taggedHosts = () => callSeldom('/v1/hosts?fields=name,tags').then((
 /** @param {string} name */
 export const hostTags = async (name) => tagsOf(name, (await taggedHosts()).find((host) => host.name === name)?.tags)
 
-/** @param {'host' | 'vm'} kind @param {string[]} ids @param {string} key @param {string | null} value null removes the tag */
-const tagCommand = (kind, ids, key, value) => ({ type: 'config-set', values: Object.fromEntries(ids.map((id) => [`tag.${kind}.${id}/${key}`, value])) })
+/** @param {string} text tags as the user has typed them */
+export const selectionPath = (text) => `/v1/selection?tags=${encodeURIComponent(text)}`
 
-/** The command that sets one tag. @param {'host' | 'vm'} kind @param {string[]} ids @param {string} text key=value */
-export function tagChange(kind, ids, text) {
-  const [, key, value] = /^([^=\s]+)\s*=\s*(.+)$/.exec(text) ?? []
-  if (!key || !value) throw new Error('Write the tag as key=value, for example tier=gold.')
-  return tagCommand(kind, ids, key, value)
+/** The agent reads what the user has typed. @param {string} text @returns {Promise<Record<string, string>>} */
+export async function readTags(text) {
+  const { tags, problem } = await call(selectionPath(text))
+  if (!tags) throw new Error(problem)
+  return tags
 }
+
+/** @param {'host' | 'vm'} kind @param {string[]} ids @param {Record<string, string | null>} tags null removes a tag */
+export const tagCommand = (kind, ids, tags) =>
+  ({ type: 'config-set', values: Object.fromEntries(ids.flatMap((id) => Object.entries(tags).map(([key, value]) => [`tag.${kind}.${id}/${key}`, value]))) })
 
 /** @param {import('./types.js').View} view @param {'host' | 'vm'} kind @param {string} id @param {Tags} tags */
 export function tagCard(view, kind, id, tags) {
   return card('Tags',
     h('ul', { class: 'tags' }, sorted(tags.all).map(([key, value]) => h('li', {}, h('code', {}, `${key}=${value}`), ' ',
-      tags.signed.has(key) ? orderButton(view, `Remove ${key}`, '/v1/config', tagCommand(kind, [id], key, null))
+      tags.signed.has(key) ? orderButton(view, `Remove ${key}`, '/v1/config', tagCommand(kind, [id], { [key]: null }))
         : h('span', { class: 'small' }, kind === 'host' ? '(from agent.conf)' : '(from the VM’s metadata)')))),
-    form('tag', ({ text, reset }) => signed(view, '/v1/config', tagChange(kind, [id], text('tag'))).then((done) => (reset(), done)),
-      field('Tag', 'tag', { placeholder: 'key=value', required: true }), h('button', { class: 'tag' }, 'Set tag')))
+    form('tag', async ({ text, reset }) => signed(view, '/v1/config', tagCommand(kind, [id], await readTags(text('tag')))).then((done) => (reset(), done)),
+      field('Tag', 'tag', { placeholder: 'key=value', required: true }), submitButton(view, 'config-set', 'Set tag', { class: 'tag' })))
 }

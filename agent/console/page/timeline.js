@@ -22,10 +22,16 @@ import { badge, card, longTable, planLink, vmLink } from './parts.js'
  * @property {{key: string, old: string | null, new: string | null}[]} [changes]
  */
 
-const LIMIT = 100
+const LIMIT = 1000
 
-/** The newest first; an Error if the leader is unavailable or too old. @param {string} query @returns {Promise<Entry[] | Error>} */
-export const readTimeline = (query) => callSeldom(`/v1/timeline?limit=${LIMIT}&${query}`).then(({ records }) => [...records].reverse(), (error) => error)
+/** @typedef {Entry[] & {total?: number}} Entries */
+
+/** The newest first; an Error if the leader is unavailable or too old. @param {string} query @returns {Promise<Entries | Error>} */
+export const readTimeline = (query) => callSeldom(`/v1/timeline?limit=${LIMIT}&${query}`).then(({ records, total }) => Object.assign(records.toReversed(), { total }), (error) => error)
+
+/** @param {Entries | Error} entries */
+export const cutNote = (entries) => !(entries instanceof Error) && entries.length < (entries.total ?? 0) &&
+  h('p', { class: 'small' }, `These are the newest ${entries.length} of ${entries.total} records. For the others, run `, h('code', {}, 'skein history'), '.')
 
 /** @param {Entry} entry */
 export function whyOf({ plan, reason, changes = [] }) {
@@ -52,7 +58,7 @@ export function eventInWords(entry) {
 /** @param {string} title @param {Entry[] | Error} entries */
 export function timelineOf(title, entries) {
   if (entries instanceof Error) return card(title, h('p', {}, `Cannot load the history: ${entries.message}`))
-  return card(title, entries.length === 0 ? h('p', {}, 'There are no records.') : longTable(['Time', 'Event', 'VM', 'Result', 'By', 'Reason'], entries.map(row), 'record'))
+  return card(title, entries.length === 0 ? h('p', {}, 'There are no records.') : longTable(['Time', 'Event', 'VM', 'Result', 'By', 'Reason'], entries.map(row), 'record'), cutNote(entries))
 }
 
 /** @param {string} title @param {string} query */

@@ -83,7 +83,7 @@
  * @property {number | null} downtime_ms
  *
  * @typedef {{state: string, code: string, message: string, remedy: string | null, plan: string | null}} WorkProgress
- * @typedef {{code: string, message: string, remedy: string | null, host: string | null}} Warning
+ * @typedef {{code: string, message: string, remedy: string | null, host?: string | null}} Warning
  *
  * @typedef {object} Plan
  * @property {string} id
@@ -93,12 +93,14 @@
  * @property {string} made_at
  * @property {string | null} [expires_at]
  * @property {PlanBody} body
- * @property {{person: string, verdict: string, at: string, expires_at?: string, ticket?: string | null}[]} approvals
+ * @property {{person: string, verdict: string, at: string, expires_at?: string, ticket?: string | null, reason?: string | null}[]} approvals
  * @property {Result[]} results
  * @property {Record<string, Progress>} progress
  * @property {WorkProgress} [plan_progress]
  * @property {{open: boolean, message: string | null, ticket?: string | null, delay?: {until: string, reason: string} | null, later_plans?: boolean, return?: {hosts: string[], plans: number}}} [gate]
  * @property {string[]} [differs]
+ * @property {string | null} [author]
+ * @property {{actions: number, steps: number, duration_ms: number, stopped_vms: number, longest_downtime_ms: number | null, effects: {code: string, message: string}[], warnings: Warning[]}} [impact] absent if the leader is older than 0.8
  * @property {Origin[]} [origins]
  *
  * @typedef {{person: string | null, text: string}} Origin the drain, restore or rolling update behind a plan
@@ -139,6 +141,7 @@
  *
  * @typedef {object} Fleet
  * @property {Status} status
+ * @property {import('./rights.js').Rights} rights
  * @property {Host[]} hosts
  * @property {Vm[]} vms with what tiles show of them; in a large fleet perhaps only those that cannot move
  * @property {string} unread why there are no plans; '' when they were read
@@ -150,7 +153,7 @@
  * @typedef {{host: Host, vms: Vm[], count: number, stay: number, leave: number, arrive: number}} Tile
  * A host with its part of Fleet.vms; count has the others, too.
  *
- * @typedef {{fleet: Fleet, session: import('./sign.js').Session, argument: string, room: number, refresh: () => void, redraw: () => void}} View
- * room is the page's width in pixels, where a rem has 16; refresh asks the agent again; redraw draws the same fleet again.
+ * @typedef {{fleet: Fleet, session: import('./sign.js').Session, argument: string, room: number, refresh: () => Promise<void>, redraw: () => void}} View
+ * room is the page's width in pixels, where a rem has 16; refresh asks the agent again, and resolves when the page shows the result; redraw draws the same fleet again.
  */
 export {}

@@ -3,13 +3,13 @@ import { holdCommand, isShutOff, moveToBestHost } from './actions.js'
 import { callBehind } from './api.js'
 import { h } from './dom.js'
 import { byName, count, memory, quantity } from './format.js'
-import { choice, DURATIONS, field, form } from './forms.js'
+import { choice, DURATIONS, field, form, submitButton } from './forms.js'
 import { protectionOf } from './ha.js'
 import { isReleasable, readHolds, release } from './holds.js'
 import { isHeld, KEEPERS, keeps } from './measures.js'
 import { badge, hostLink, pageButton, say, signed, submit, unready, vmLink } from './parts.js'
 import { draftRule } from './rule.js'
-import { tagChange, tagText } from './tags.js'
+import { readTags, selectionPath, tagCommand, tagText } from './tags.js'
 
 /** @typedef {import('./types.js').View} View @typedef {import('./types.js').Vm} Vm @typedef {import('./dom.js').Child} Child */
 /** @typedef {{title: string, value: (vm: Vm) => string | number, cell?: (vm: Vm) => Child}} Column */
@@ -57,9 +57,19 @@ function sortedRows(vms, ha) {
   return prepared.rows
 }
 
-/** Every word must occur. A UUID matches only from its start, and "protected" does not match "unprotected". @param {Row[]} rows */
-function matching(rows) {
-  const words = chosen.search.toLowerCase().split(/\s+/).filter(Boolean)
+/**
+ * Every word must occur. A UUID matches only from its start, and "protected" does not match "unprotected". The agent decides which VMs
+ * have the tags that are written as KEY=VALUE, and no VM matches until it has answered.
+ * @param {Row[]} all @param {View} view
+ */
+function matching(all, view) {
+  const typed = chosen.search.replace(/\s*=\s*/g, '=').split(/\s+/).filter(Boolean)
+  const tags = typed.filter((word) => word.includes('='))
+  const words = typed.filter((word) => !word.includes('=')).map((word) => word.toLowerCase())
+  /** @type {{vms?: {uuid: string}[]} | undefined} */
+  const selected = tags.length > 0 ? callBehind(selectionPath(tags.join(',')), undefined, view.redraw) : undefined
+  const tagged = new Set(selected?.vms?.map((vm) => vm.uuid))
+  const rows = tags.length > 0 ? all.filter((row) => tagged.has(row.vm.uuid)) : all
   /** @param {Row} row @param {string} word */
   const has = ({ vm, words: all }, word) => {
     const at = all.indexOf(word === 'protected' ? ` ${word}` : word)
@@ -96,16 +106,16 @@ async function releaseAll(view, vms) {
   return affected.length === 0 ? 'None of these VMs has a hold that the console can release.' : forEach(affected, (vm) => release(view, holds, vm.uuid))
 }
 
-/** @type {Record<string, {label: string, fields?: Child, run: (view: View, vms: Vm[], entered: import('./forms.js').Entered) => Promise<string>}>} */
+/** @type {Record<string, {label: string, type: string, fields?: Child, run: (view: View, vms: Vm[], entered: import('./forms.js').Entered) => Promise<string>}>} */
 const ACTIONS = {
-  move: { label: 'Migrate to the best hosts', run: (view, vms) => moveAll(view, vms, false) },
-  start: { label: 'Start on the best hosts', run: (view, vms) => moveAll(view, vms, true) },
-  hold: { label: 'Hold on their hosts', fields: choice('For', 'seconds', DURATIONS),
+  move: { type: 'migrate', label: 'Migrate to the best hosts', run: (view, vms) => moveAll(view, vms, false) },
+  start: { type: 'migrate', label: 'Start on the best hosts', run: (view, vms) => moveAll(view, vms, true) },
+  hold: { type: 'hold', label: 'Hold on their hosts', fields: choice('For', 'seconds', DURATIONS),
     run: (view, vms, { number }) => forEach(vms, (vm) => submit(view, '/v1/holds', holdCommand(vm, number('seconds')))) },
-  release: { label: 'Release their holds', run: releaseAll },
-  tag: { label: 'Set a tag', fields: field('Tag', 'tag', { placeholder: 'key=value', required: true }),
-    run: (view, vms, { text }) => signed(view, '/v1/config', tagChange('vm', vms.map((vm) => vm.uuid), text('tag'))) },
-  rule: { label: 'Add a rule for them', run: async (_view, vms) => draftRule(vms) },
+  release: { type: 'release-all', label: 'Release their holds', run: releaseAll },
+  tag: { type: 'config-set', label: 'Set a tag', fields: field('Tag', 'tag', { placeholder: 'key=value', required: true }),
+    run: async (view, vms, { text }) => signed(view, '/v1/config', tagCommand('vm', vms.map((vm) => vm.uuid), await readTags(text('tag')))) },
+  rule: { type: 'rule-add', label: 'Add a rule for them', run: async (_view, vms) => draftRule(vms) },
 }
 
 /** @param {View} view @param {Row[]} all @param {Row[]} found */
@@ -116,7 +126,7 @@ function selection(view, all, found) {
   return vms.length > 0 && action && h('div', { class: 'card selection' }, form('selection', (entered) => action.run(view, vms, entered),
     h('b', {}, `${count(vms.length, 'VM')} selected`, hidden > 0 && `, ${hidden} of them hidden by the search`),
     choice('Action', 'action', Object.entries(ACTIONS).map(([name, { label }]) => [name, label]), chosen.action, (name) => change(view, { action: name })),
-    h('span', {}, action.fields), h('button', { class: 'approve' }, 'Apply'),
+    h('span', {}, action.fields), submitButton(view, action.type, 'Apply', { class: 'approve' }),
     h('button', { type: 'button', click: () => change(view, { uuids: new Set() }) }, 'Clear')))
 }
 
@@ -153,7 +163,7 @@ export function vmsPage(view) {
   const answer = callBehind(`/v1/vms?fields=${FIELDS}`, undefined, view.redraw)
   if (answer === undefined || answer instanceof Error) return [h('h1', {}, 'VMs'), unready(answer)]
   const all = sortedRows(answer.vms, view.fleet.status.ha?.at_risk ? callBehind('/v1/ha', undefined, view.redraw) : undefined)
-  const found = matching(all)
+  const found = matching(all, view)
   const page = Math.max(0, Math.min(chosen.page, Math.ceil(found.length / PAGE) - 1))
   const rows = found.slice(page * PAGE, (page + 1) * PAGE)
   /** @param {string} label @param {number} to */

@@ -12,6 +12,7 @@
 #include "agent/console/assets.h"
 #include "agent/ctl/certificates/cmd_cert.h"
 #include "proto/base/fd.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 #define KEYS_MAX 64 /* browsers at a time; the oldest is forgotten */
@@ -66,7 +67,8 @@ static enum MHD_Result queue(struct MHD_Connection *c, unsigned status, const ch
                              struct MHD_Response *r)
 {
     MHD_add_response_header(r, "Content-Type", type);
-    MHD_add_response_header(r, "Cache-Control", "no-store");
+    MHD_add_response_header(r, "Cache-Control",
+                            MHD_get_response_header(r, "ETag") != NULL ? "no-cache" : "no-store");
     MHD_add_response_header(r, "X-Content-Type-Options", "nosniff");
     MHD_add_response_header(r, "Referrer-Policy", "no-referrer");
     MHD_add_response_header(r, "Content-Security-Policy", CONTENT_POLICY);
@@ -85,12 +87,19 @@ static enum MHD_Result answer(struct MHD_Connection *c, unsigned status, const c
 
 static enum MHD_Result answer_asset(struct MHD_Connection *c, const struct asset *asset)
 {
-    if (!asset_accepts_gzip(MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Accept-Encoding")))
-        return answer(c, 200, asset->type, asset->data, asset->len);
+    bool is_cached =
+        asset_is_cached(asset, MHD_lookup_connection_value(c, MHD_HEADER_KIND, "If-None-Match"));
+    bool is_gzip =
+        asset_accepts_gzip(MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Accept-Encoding"));
+    /* The server omits the body of a response with status 304. */
     struct MHD_Response *r = MHD_create_response_from_buffer(
-        asset->gzip_len, (void *)(uintptr_t)asset->gzip, MHD_RESPMEM_PERSISTENT);
-    MHD_add_response_header(r, "Content-Encoding", "gzip");
-    return queue(c, 200, asset->type, r);
+        is_gzip ? asset->gzip_len : asset->len,
+        (void *)(uintptr_t)(is_gzip ? asset->gzip : asset->data), MHD_RESPMEM_PERSISTENT);
+    if (is_gzip)
+        MHD_add_response_header(r, "Content-Encoding", "gzip");
+    MHD_add_response_header(r, "ETag", asset->etag);
+    MHD_add_response_header(r, "Vary", "Accept-Encoding");
+    return queue(c, is_cached ? 304 : 200, asset->type, r);
 }
 
 static enum MHD_Result answer_json(struct MHD_Connection *c, unsigned status, json_t *doc)
@@ -180,7 +189,8 @@ static enum MHD_Result say_session(struct console_server *s, struct MHD_Connecti
         draw_key(s, s->sessions, &s->next_session, new);
     else if (!find_key(s, s->sessions, shown, false))
         return refuse(c, 401, ERR_UNAUTHENTICATED,
-                      "this URL has already been used; press Enter in the terminal that runs skein "
+                      "this URL has already been used, or you have signed out; press Enter in the "
+                      "terminal that runs skein "
                       "console to get a new one");
     if (cli_call(s->cli, "/v1/status", NULL, &status, &err) < 0)
         return answer_err(c, 502, &err);
@@ -188,8 +198,8 @@ static enum MHD_Result say_session(struct console_server *s, struct MHD_Connecti
     if (s->user.signer != NULL && sign_is_lifetime_fixed(s->user.signer))
         lifetime = json_integer(sign_get_lifetime(s->user.signer, 0));
     return answer_json(c, 200,
-                       json_pack("{s:b, s:s?, s:s, s:O, s:O, s:[s], s:s, s:s, s:o*}",
-                                 "changes_users", changes_users(s), "person",
+                       json_pack("{s:b, s:b, s:s?, s:s, s:O, s:O, s:[s], s:s, s:s, s:o*}",
+                                 "can_sign_out", true, "changes_users", changes_users(s), "person",
                                  s->user.signer != NULL ? sign_name(s->user.signer) : NULL, "signs",
                                  s->user.signer != NULL ? "key" : "passkey", "cluster",
                                  json_object_get(status, "cluster"), "cluster_uuid",
@@ -241,8 +251,10 @@ static enum MHD_Result add_argument(void *arg, enum MHD_ValueKind kind _unused_,
                                     const char *value)
 {
     struct buf *path = arg;
-    buf_addf(path, "%c%s=%s", memchr(path->data, '?', path->len) == NULL ? '?' : '&', name,
-             value != NULL ? value : "");
+    buf_adds(path, memchr(path->data, '?', path->len) == NULL ? "?" : "&");
+    buf_add_url_encoded(path, name, "-._");
+    buf_adds(path, "=");
+    buf_add_url_encoded(path, or_empty(value), "-._,");
     return MHD_YES;
 }
 
@@ -290,6 +302,10 @@ static enum MHD_Result respond(struct console_server *s, struct MHD_Connection *
         return refuse(c, 413, ERR_LIMIT, "the request body is larger than %zu KiB", BODY_MAX >> 10);
     if (!get && strcmp(path, "/console/sign") == 0)
         return sign(s, c, &r->body);
+    if (!get && strcmp(path, "/console/sign-out") == 0) {
+        find_key(s, s->sessions, shown, true);
+        return answer_json(c, 200, json_object());
+    }
     if (!get && strcmp(path, "/console/users") == 0)
         return change_user(s, c, &r->body);
     if (strncmp(path, "/v1/", 4) == 0)

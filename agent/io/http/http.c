@@ -35,10 +35,11 @@ struct exchange {
     struct buf query, body;
     const char *query_problem; /* why the query is refused, or NULL */
     bool too_large, suspended, answered;
-    const char *type; /* of the answer's content; NULL: JSON */
-    bool is_gzip;     /* the answer is compressed */
-    bool follows;     /* a stream; else one answer, and done */
-    bool ended;       /* nothing more comes */
+    const char *type;                              /* of the answer's content; NULL: JSON */
+    char etag[sizeof((struct asset *)NULL)->etag]; /* of a console file; else "" */
+    bool is_gzip;                                  /* the answer is compressed */
+    bool follows;                                  /* a stream; else one answer, and done */
+    bool ended;                                    /* nothing more comes */
     unsigned status;
     struct buf answer; /* of a stream: what it has not been given yet */
     struct exchange *next;
@@ -255,7 +256,12 @@ static enum MHD_Result queue(struct exchange *x, struct MHD_Response *response)
         return MHD_NO;
     MHD_add_response_header(response, "Content-Type",
                             x->type != NULL ? x->type : "application/json");
-    MHD_add_response_header(response, "Cache-Control", "no-store");
+    MHD_add_response_header(response, "Cache-Control",
+                            x->etag[0] != '\0' ? "no-cache" : "no-store");
+    if (x->etag[0] != '\0') {
+        MHD_add_response_header(response, "ETag", x->etag);
+        MHD_add_response_header(response, "Vary", "Accept-Encoding");
+    }
     MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
     const char *methods = x->status == MHD_HTTP_METHOD_NOT_ALLOWED && x->http->conf.methods != NULL
                               ? x->http->conf.methods(x->path)
@@ -464,12 +470,25 @@ void http_answer_asset(struct http *http, uint64_t token, const struct asset *as
     struct exchange *x = find_exchange(http, token);
     if (x == NULL || x->answered)
         return;
+    memcpy(x->etag, asset->etag, sizeof x->etag);
+    if (asset_is_cached(
+            asset, MHD_lookup_connection_value(x->connection, MHD_HEADER_KIND, "If-None-Match"))) {
+        x->type = asset->type;
+        http_answer(http, token, MHD_HTTP_NOT_MODIFIED, "", 0);
+        return;
+    }
     x->is_gzip = asset_accepts_gzip(
         MHD_lookup_connection_value(x->connection, MHD_HEADER_KIND, "Accept-Encoding"));
     if (x->is_gzip)
         http_answer_text(http, token, asset->type, asset->gzip, asset->gzip_len);
     else
         http_answer_text(http, token, asset->type, asset->data, asset->len);
+}
+
+const char *http_get_cookie(struct http *http, uint64_t token)
+{
+    const struct exchange *x = find_exchange(http, token);
+    return x != NULL ? x->cookie : "";
 }
 
 void http_answer_cookie(struct http *http, uint64_t token, const char *cookie, const char *body)

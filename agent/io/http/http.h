@@ -80,6 +80,8 @@ struct asset;
 void http_answer_asset(struct http *http, uint64_t token, const struct asset *asset);
 /* JSON, with a cookie that this browser will show from then on, to this door alone. */
 void http_answer_cookie(struct http *http, uint64_t token, const char *cookie, const char *body);
+/* Returns the cookie that came with the request, or "". */
+const char *http_get_cookie(struct http *http, uint64_t token);
 #define HTTP_COOKIE_SIZE 65
 /* The client of this token follows: it is sent data, and then everything that is streamed, as it
  * comes. One that does not read is cut when HTTP_BEHIND_MAX bytes wait for it. */

@@ -37,8 +37,9 @@ check "nothing is read without it" answers 401 "${APPROVER%#*}v1/status"
 check "nothing is signed without it" answers 401 -d '{"type":"freeze"}' "${APPROVER%#*}console/sign"
 check "nor by a name that leads here" answers 403 -H "Host: other.example" "${APPROVER%#*}"
 is_small() {
-    local file bytes
-    bytes=$(for file in "$REPO"/agent/console/page/*; do curl -fsS --max-time 10 -H "Accept-Encoding: gzip" "${APPROVER%#*}${file##*/}"; done | wc -c)
+    local bytes
+    curl -fsS --fail-early --max-time 10 -H "Accept-Encoding: gzip" "${APPROVER%#*}"{index.html,icon.svg,style.css,main.js} >"$WORK/files" || return 1
+    bytes=$(wc -c <"$WORK/files")
     echo "a browser downloads $bytes bytes"
     ((bytes < 200000))
 }

@@ -12,3 +12,4 @@ set -eu
 FIREFOX=$(command -v firefox-esr || command -v firefox) || skip_test "there is no Firefox"
 export FIREFOX
 every_task_in_both_widths
+check "previews and warnings" env WIDTH=1400 "$E2E/console/45-previews.sh"

@@ -7,6 +7,7 @@
 #include "proto/canon.h"
 
 #define SESSION "/console/session"
+#define SIGN_OUT "/console/sign-out"
 #define SESSION_DOMAIN "skein.session/1" /* keeps a sign-in from being valid as a command */
 #define SESSIONS_MAX 256
 #define SESSION_MS ((msec)12 * 3600000)
@@ -55,7 +56,7 @@ void console_free(struct console *c)
 bool console_serves(const char *path)
 {
     struct asset asset;
-    return strcmp(path, SESSION) == 0 || asset_find(path, &asset);
+    return strcmp(path, SESSION) == 0 || strcmp(path, SIGN_OUT) == 0 || asset_find(path, &asset);
 }
 
 static void draw(uint8_t ret[HASH_SIZE])
@@ -93,6 +94,25 @@ int console_admit(struct console *c, const char *cookie, msec wall, char ret_nam
     return err_set(err, ERR_UNAUTHENTICATED, "the session has ended; sign in again");
 }
 
+/* Returns the session of the request's cookie, or NULL. */
+static struct session *find_session(struct console *c, struct http *http, uint64_t token, msec wall)
+{
+    const char *cookie = http_get_cookie(http, token);
+    for (size_t i = 0; i < c->n_sessions; i++)
+        if (c->sessions[i].until > wall && strcmp(c->sessions[i].cookie, cookie) == 0)
+            return &c->sessions[i];
+    return NULL;
+}
+
+static void end_session(struct console *c, struct http *http, uint64_t token, msec wall)
+{
+    struct session *s = find_session(c, http, token, wall);
+    if (s != NULL)
+        *s = (struct session){0};
+    http_json_answer(http, token, 200, json_object());
+    http_judge(http); /* ends the session's event streams */
+}
+
 static json_t *domains(const struct roster *roster)
 {
     json_t *list = json_array();
@@ -116,10 +136,11 @@ static void say_session(struct console *c, struct http *http, uint64_t token, co
     _cleanup_(freep) char *canonical = xasprintf("{\"challenge\":\"%s\"}", hex);
     hash_domain(SESSION_DOMAIN, canonical, strlen(canonical), new->bytes);
     http_json_answer(http, token, 200,
-                     json_pack("{s:s?, s:s, s:s, s:s, s:o, s:s, s:s}", "person",
+                     json_pack("{s:s?, s:s, s:s, s:s, s:o, s:s, s:s, s:b}", "person",
                                guest[0] != '\0' ? guest : NULL, "signs", "passkey", "cluster",
                                cluster->name, "cluster_uuid", cluster->uuid, "domains",
-                               domains(trust_roster(c->trust)), "challenge", hex, "host", c->host));
+                               domains(trust_roster(c->trust)), "challenge", hex, "host", c->host,
+                               "can_sign_out", find_session(c, http, token, wall) != NULL));
 }
 
 /* ---- a session begins ---- */
@@ -177,6 +198,8 @@ void console_call(struct console *c, struct http *http, uint64_t token, const ch
         say_session(c, http, token, guest, wall);
     } else if (strcmp(call->path, SESSION) == 0 && strcmp(call->method, "POST") == 0) {
         begin_session(c, http, token, wall, call);
+    } else if (strcmp(call->path, SIGN_OUT) == 0 && strcmp(call->method, "POST") == 0) {
+        end_session(c, http, token, wall);
     } else {
         err_set(&err, ERR_UNSUPPORTED, "method %s is not allowed for %s", call->method, call->path);
         http_json_err(http, token, &err, 405);
