@@ -3,6 +3,7 @@
 #include "agent/core/ha/actions.h"
 #include "agent/core/ha/records_0_7.h"
 #include "agent/core/state/cluster.h"
+#include "agent/core/state/desired.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/base/sorted.h"
 #include "proto/base/tidy.h"

@@ -183,9 +183,6 @@ void state_learn_cluster_version(struct state *st, uint32_t version);
 
 /* ---- state/desired.c ---- */
 
-/* Returns the desired state that the permit of this shutdown or suspension sets. */
-Skein__DesiredState state_describe_stop(const struct state *st, const struct plan_body *body,
-                                        const struct plan_move *move);
 void state_desired_permitted(struct state *st, const struct plan *p, const struct plan_item *item);
 void state_desired_reported(struct state *st, const struct plan_item *item);
 int state_apply_releases(struct state *st, const Skein__VmReleases *m, struct err *err);
