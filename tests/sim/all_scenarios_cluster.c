@@ -23,6 +23,32 @@ static void start_with_silent_hypervisor(struct sim *s)
     EXPECT_WITHIN(s, 4 * MINUTE, ha_first_down(s) < 0);
 }
 
+/* The host has missed the start, and repeats its requests until it returns. The guests obey the
+ * last one. */
+static void play_late_shutdown(struct sim *s, bool is_forced)
+{
+    for (int vm = 0; vm < s->n_vms; vm++)
+        s->ha->vms[vm].deaf_until = s->now + 4 * MINUTE;
+    EXPECT(s, all_send(s, json_pack("{s:s, s:i, s:b}", "type", "cluster-shutdown",
+                                    "timeout_seconds", 60, "force", is_forced)));
+    run_for(s, 10000);
+    ha_isolate(s, HV4, 4 * MINUTE);
+    run_for(s, 80000);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    run_for(s, 4 * MINUTE);
+    EXPECT_WITHIN(s, MINUTE, ha_first_down(s) < 0);
+}
+
+static void guests_stop_after_start(struct sim *s)
+{
+    play_late_shutdown(s, false);
+}
+
+static void guests_stop_after_forced_shutdown(struct sim *s)
+{
+    play_late_shutdown(s, true);
+}
+
 /* The VM cannot start on its host, so a user moves it while the cluster start still waits. */
 static void vm_moves_offline_during_start(struct sim *s)
 {
@@ -209,6 +235,9 @@ static void update_passes_over_busy_host(struct sim *s)
 const struct all_scenario all_cluster_scenarios[] = {
     {"start-with-returning-host", 4, "", "4412", .play = start_with_returning_host},
     {"start-with-silent-hypervisor", 4, "", "4412", .play = start_with_silent_hypervisor},
+    {"guests-stop-after-start", 4, "", "444444", .play = guests_stop_after_start},
+    {"guests-stop-after-forced-shutdown", 4, "", "444444",
+     .play = guests_stop_after_forced_shutdown},
     {"vm-moves-offline-during-start", 4, "", "4", .play = vm_moves_offline_during_start},
     {"vm-moves-offline-beside-former-host", 5, "", "4", .play = vm_moves_offline_beside_former_host,
      .arrange = slow_migrations},

@@ -1,4 +1,5 @@
 /* all_told_causes.c - whether the cause that work names for its wait is true. */
+#include "agent/core/ha/desired.h"
 #include "agent/core/orders/tags.h"
 #include "tests/sim/all_told.h"
 
@@ -393,10 +394,12 @@ static bool has_lagging_guest(const struct sim *s, const struct told_work *work,
             return true;
         if ((host >= 0) != should_run || (host >= 0 && !all_is_well(s, host)))
             return true;
+        /* A start waits for the guests that were asked to shut down, and may still do so. */
+        const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
+        if (should_run && record != NULL && desired_get_turn(record) == CLUSTER_TURN(STOP))
+            return true;
     }
-    /* A start that has interrupted a shutdown waits for the guests that may still stop. */
-    const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(s->witness);
-    return should_run && power != NULL && power->timeout_ms > 0;
+    return false;
 }
 
 static bool has_no_next_host(const struct sim *s, const struct told_work *work _unused_,

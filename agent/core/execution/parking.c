@@ -101,6 +101,9 @@ static void order_due_vms(struct parking *p, struct step *s, const struct report
         if (vm == NULL)
             return;
         struct hv_job job = {.kind = starts ? HV_START : HV_SHUTDOWN};
+        /* A request that has waited for libvirt must not reach the guest after a cluster start. */
+        if (!starts)
+            job.begin_by_mono = s->now.mono + REPEAT_MS;
         snprintf(job.move.uuid, sizeof job.move.uuid, "%s", vm->uuid);
         snprintf(job.move.vm, sizeof job.move.vm, "%s", vm->name);
         json_object_set_new(p->next_attempt, vm->uuid, json_integer(s->now.mono + REPEAT_MS));

@@ -140,12 +140,21 @@ static void note_progress(const struct round *r, Skein__VmRecord *const *vms, si
         if (desired_get_turn(vms[i]) == CLUSTER_TURN(NONE))
             continue;
         n_left++;
-        n_awaited += judge_host(r, vms[i]) == START_HOST_AWAITED;
+        n_awaited += judge_host(r, vms[i]) != START_HOST_READY;
     }
     if (n_left != r->d->cluster_power.n_left || n_awaited != r->d->cluster_power.n_awaited)
         r->d->cluster_power.started_at = r->s->now.mono;
     r->d->cluster_power.n_left = n_left;
     r->d->cluster_power.n_awaited = n_awaited;
+}
+
+/* Returns true if the guest may yet obey the shutdown that preceded this start. A host that has
+ * missed the start repeats its request until it returns, so the time begins again then. */
+static bool may_still_stop(const struct round *r, const Skein__VmRecord *vm)
+{
+    msec asked_at = MAX(r->d->cluster_power.progress_at, r->d->cluster_power.started_at);
+    return desired_get_turn(vm) == CLUSTER_TURN(STOP) &&
+           r->s->now.mono - asked_at < (msec)r->power->timeout_ms;
 }
 
 static bool should_give_up(const struct round *r, const Skein__VmRecord *vm, bool may_stop)
@@ -170,7 +179,6 @@ static bool awaits_outcome_of_disk_move(const struct round *r, const Skein__VmRe
 
 static void plan_start(struct round *r)
 {
-    msec idle = r->s->now.mono - r->d->cluster_power.progress_at;
     r->step.ends = true;
     Skein__VmRecord *const *vms = NULL;
     size_t n_vms = ha_vms(state_ha(r->state), &vms);
@@ -184,9 +192,7 @@ static void plan_start(struct round *r)
             add_uuid(r->step.done, &r->step.n_done, vm);
             continue;
         }
-        /* If the cluster start interrupted a cluster shutdown, the guest may still be stopping. */
-        bool may_stop =
-            desired_get_turn(vm) == CLUSTER_TURN(STOP) && idle < (msec)r->power->timeout_ms;
+        bool may_stop = may_still_stop(r, vm);
         if (vm->n_holders == 0 && desired_get_turn(vm) != CLUSTER_TURN(START)) {
             if (may_start(r, vm))
                 add_uuid(r->step.due, &r->step.n_due, vm);

@@ -53,6 +53,15 @@ static void set_power(struct state *st, const Skein__ClusterPower *power)
     ha_force_host_resync(st->ha, state_ha_time(st));
 }
 
+/* A start keeps the timeout of such a shutdown, and waits that long for the guests. */
+static bool may_guests_still_stop(const struct state *st)
+{
+    /* A forced shutdown can end while some guests are still being asked. */
+    if (state_cluster_version(st) >= CLUSTER_VERSION_0_8)
+        return true;
+    return state_get_cluster_shutdown_or_start(st)->stage == POWER_STAGE(STOPPING);
+}
+
 /* Applies a shutdown or start. A shutdown may be repeated, as each host's UPS may request one. */
 static int apply_power(struct state *st, const struct trust_command *t,
                        const struct cluster_command *c, const ProtobufCBinaryData *envelope,
@@ -72,8 +81,7 @@ static int apply_power(struct state *st, const struct trust_command *t,
     CODEC_SET(&power, stage, starts ? POWER_STAGE(STARTING) : POWER_STAGE(STOPPING));
     CODEC_SET(&power, index, st->index);
     CODEC_SET(&power, timeout_ms, (uint64_t)c->timeout);
-    if (starts && state_get_cluster_shutdown_or_start(st)->stage == POWER_STAGE(STOPPING))
-        /* Keep the timeout of the interrupted shutdown, because guests may still be stopping. */
+    if (starts && may_guests_still_stop(st))
         power.timeout_ms = state_get_cluster_shutdown_or_start(st)->timeout_ms;
     CODEC_SET(&power, force, c->force);
     set_power(st, &power);
