@@ -389,6 +389,19 @@ static void unsettled_migration_frees_its_slot(struct sim *s)
     EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 1) == HV1);
 }
 
+/* The two migrations share no host, but only the cluster's limit. */
+static void unsettled_migration_frees_only_slot(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s}}", "type", "config-set", "values",
+                                    "limits.total", "1")));
+    request_migration(s, 0, HV5);
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV5) == 1);
+    s->hosts[HV4].libvirt_down_until = s->now + 8 * MINUTE;
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV5) == 0);
+    request_migration(s, 1, HV2);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 1) == HV2);
+}
+
 static void return_to_failed_host(struct sim *s)
 {
     send_for_hosts(s, "drain", HV4);
@@ -809,6 +822,8 @@ static const struct all_scenario scenarios[] = {
     {"hypervisor-fails-after-arrival", 5, "", "4", .play = hypervisor_fails_after_arrival},
     {"unsettled-migration-frees-its-slot", 5, "", "44", .play = unsettled_migration_frees_its_slot,
      .arrange = slow_migrations},
+    {"unsettled-migration-frees-only-slot", 5, "", "41",
+     .play = unsettled_migration_frees_only_slot, .arrange = slow_migrations},
     {"return-to-failed-host", 4, "", "4444", .play = return_to_failed_host},
     {"source-is-reinstalled", 4, "", "4", .play = source_is_reinstalled,
      .arrange = slow_migrations},

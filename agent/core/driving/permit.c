@@ -8,6 +8,7 @@
 #include "agent/core/driving/slots.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/ha/restart.h"
+#include "agent/core/model/concurrency.h"
 #include "agent/core/model/connectivity.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/power_log.h"
@@ -302,6 +303,15 @@ static bool can_be_replanned(const struct drive *v)
     return is_necessary && v->i->move->type == PLAN_MIGRATE && !plan_item_live(v->i);
 }
 
+static bool is_total_limit_reached(const struct drive *v, const struct plan_move *waiting)
+{
+    const struct node_conf *conf = v->driver->term->conf;
+    unsigned n = 0;
+    for (struct running_cursor at = {0}; state_next_running_item(v->state, &at);)
+        n += at.item->move->type == PLAN_MIGRATE && plan_item_live(at.item);
+    return n >= concurrency_effective_limit(conf, conf->limit_total, &waiting->how);
+}
+
 /* Returns true if another migration between working hosts may need this one's slot. */
 static bool occupies_needed_slot(const struct drive *v)
 {
@@ -312,7 +322,9 @@ static bool occupies_needed_slot(const struct drive *v)
                      plan_item_state(at.item) == SKEIN__ACTION_STATE__ACTION_PENDING;
         bool shares_host = strcmp(m->from, own->from) == 0 || strcmp(m->to, own->to) == 0;
         bool may_share_link = m->how.link_mbps > 0 && own->how.link_mbps > 0;
-        if (!waits || !(shares_host || may_share_link) || plan_move_same_subject(m, own))
+        if (!waits || plan_move_same_subject(m, own))
+            continue;
+        if (!shares_host && !may_share_link && !is_total_limit_reached(v, m))
             continue;
         if (facts_hypervisor_works(v, m->from) && facts_hypervisor_works(v, m->to))
             return true;
