@@ -2,7 +2,7 @@
 -- Alertmanager's routing decides which alerts arrive, and a standing order admits them.
 
 local P = policy {
-    name = "alert_relief", api = 1, goal = "relieve", class = "thermal", cooldown = "30m",
+    name = "alert_relief", api = 2, goal = "relieve", class = "thermal", cooldown = "30m",
     description = "moves the busiest VM off a host for which an alert fires",
     params = {
         alert = { type = "string", default = "", doc = "act only on alerts with this name; empty means all alerts" },

@@ -29,8 +29,8 @@
 
 ---@class skein.Declaration
 ---@field name string a word of at most 63 letters, digits, _ and -
----@field api 1|2
----@field copy_storage? boolean without a trigger: the policy's migrations may copy local disks
+---@field api 2|1 use 2
+---@field copy_storage? boolean without a trigger: the policy's migrations may copy local disks, unless the setting or VM tag storage.local forbids it
 ---@field goal? "relieve"|"balance"|"consolidate"|"drain"|"enforce"|"secure" what the planner optimises (default: balance)
 ---@field class? "safety"|"drain"|"thermal"|"user"|"optimise" the priority of its plans when plans conflict (default: optimise)
 ---@field params? table<string, skein.Param>
@@ -205,6 +205,12 @@ function Context:wake(hosts, why, ...) end
 ---@return boolean # whether any of the VMs qualifies
 function Context:stop(vms, why, ...) end
 
+---Like `stop`, but Skein never starts the VMs again, and keeps no room for them. VMs that this policy has stopped earlier qualify too.
+---@param vms skein.Vm|skein.Vms|table a VM, or a list of VMs
+---@param why? string a format for string.format
+---@return boolean # whether any of the VMs qualifies
+function Context:retire(vms, why, ...) end
+
 ---In `plan`, request that VMs start, on any host that can run them. Only the VMs that this policy has stopped qualify.
 ---@param vms skein.Vm|skein.Vms|table a VM, or a list of VMs
 ---@param why? string a format for string.format
@@ -336,6 +342,7 @@ function Memory:pct() end
 ---@field site string? policies move VMs only between hosts of the same site
 ---@field voter boolean?
 ---@field age seconds? the time since the host's last status update
+---@field last_failure seconds? the Unix time at which the host's last outage ended; `c.now` during an outage
 ---@field cpu skein.Cpu
 ---@field mem skein.Memory
 ---@field temp skein.Temperature
@@ -351,8 +358,8 @@ function Memory:pct() end
 ---@field neighbours skein.Hosts the other hosts of its failure domain
 ---@field alerts { name: string, since: number?, labels: table<string, string> }[] the firing Alertmanager alerts that a standing order passes to this policy; `since` is a Unix time
 ---@field heat celsius? the same as temp.cpu
----@field qemu skein.Version|string|nil text only with api 1
----@field libvirt skein.Version|string|nil text only with api 1
+---@field qemu skein.Version?
+---@field libvirt skein.Version?
 ---@field arch string?
 ---@field migration_mbps integer?
 ---@field implausible string? the reason why the host's data is considered invalid
@@ -453,6 +460,7 @@ function settled(host, what, high, low, time) end
 ---@field moves_24h integer?
 ---@field hold_until seconds?
 ---@field starting boolean true if the VM is new, shut off or on a failed host, so that `filter` is asked about a start and not about a live migration
+---@field idle_for seconds? for how long the running VM has used less than 0.1 cores in every minute; 0 while it is busy
 ---@field stopped_by string? for a VM that is shut off: the policy that shut it down
 ---@field postcopy_allowed boolean?
 local Vm = {}

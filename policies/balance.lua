@@ -6,7 +6,7 @@ local destinations = require "skein.destinations"
 local shortage = require "skein.shortage"
 
 local P = policy {
-    name = "balance", api = 1, goal = "balance", class = "optimise", cooldown = "6h",
+    name = "balance", api = 2, goal = "balance", class = "optimise", cooldown = "6h",
     description = "relieves hosts that are short of CPU or memory, and evens out large differences",
     params = {
         cpu_high = { type = "percent", default = 90, min = 20, max = 100,

@@ -9,7 +9,7 @@ local packing = require "skein.packing.fleet"
 local stays_awake = require("skein.night.hosts").stays_awake
 
 local P = policy {
-    name = "consolidation", api = 1, goal = "consolidate", class = "optimise",
+    name = "consolidation", api = 2, goal = "consolidate", class = "optimise",
     cooldown = "3m", -- short, so that an overloaded host can give any VM away; packing waits for `rest`
     description = "keeps the fleet on as few hosts as its load needs",
     params = {
@@ -104,6 +104,7 @@ local function add_relief(c, objective)
     objective.resource = {
         unit = "cores",
         load = function(vm)
+            if not vm.host then return vm.cpu.used end -- a new VM
             local cores = vm.cpu.used and vm.cpu.used * demand.unmet_factor(p, vm.host)
             if cores and cores < IDLE * (vm.host.cpu.cores or 0) then return 0 end
             return cores

@@ -2,7 +2,7 @@
 -- A should rule is repaired only if that is worth the moves, never against a hold, and never by undoing a recent move.
 
 local P = policy {
-    name = "enforce_rules", api = 1, goal = "enforce", class = "safety", cooldown = "10m",
+    name = "enforce_rules", api = 2, goal = "enforce", class = "safety", cooldown = "10m",
     description = "repairs violated placement rules",
     params = {
         max_moves = { type = "integer", default = 20, min = 1, max = 1000, doc = "maximum number of moves in one plan" },

@@ -5,7 +5,7 @@ local destinations = require "skein.destinations"
 local thermal = require "skein.thermal.state"
 
 local P = policy {
-    name = "maintenance_drain", api = 1, goal = "drain", class = "drain", cooldown = "0s",
+    name = "maintenance_drain", api = 2, goal = "drain", class = "drain", cooldown = "0s",
     description = "empties hosts that are draining or in maintenance",
     params = {
         cpu_limit = { type = "percent", default = 90, min = 20, max = 100,
@@ -23,10 +23,8 @@ local P = policy {
 
 local NO_RETURN <const> = 6 * 3600 -- seconds in which a VM returns to its previous host only if the drain needs it
 
-local function is_active(vm) return vm.state ~= "stopped" and vm.state ~= "crashed" end
-
 function P.sources(c)
-    return c.hosts:where(function(h) return (h.state == "draining" or h.state == "maintenance") and h.vms:any(is_active) end)
+    return c.hosts:where(function(h) return (h.state == "draining" or h.state == "maintenance") and #h.vms > 0 end)
 end
 
 function P.trigger(c)

@@ -10,7 +10,7 @@ local hosts = require "skein.night.hosts"
 local phases = require "skein.night.phases"
 
 local P = policy {
-    name = "night_consolidation", api = 1, goal = "consolidate", class = "optimise",
+    name = "night_consolidation", api = 2, goal = "consolidate", class = "optimise",
     cooldown = phases.COOLDOWN,
     description = "packs VMs onto fewer hosts at night",
     schedule = function(p)

@@ -2,7 +2,7 @@
 -- and the other policies keep them apart. If the fleet could not survive the loss of a host, it also makes room for that.
 
 local P = policy {
-    name = "spread_ha", api = 1, goal = "enforce", class = "optimise", cooldown = "1h", guards = "rules",
+    name = "spread_ha", api = 2, goal = "enforce", class = "optimise", cooldown = "1h", guards = "rules",
     description = "keeps the replicas of a service on different hosts, and capacity for the loss of a host",
     params = {
         tag = { type = "string", default = "ha", doc = "tag whose value names the service" },
@@ -64,7 +64,8 @@ function P.select(c, host) return makes_room and host.vms:movable() or crowded(c
 function P.filter(c, vm, host)
     local service = vm.tags[c.params.tag]
     local there = service and replicas_on(c, host, service) or {}
-    if #there > 0 and #there + 1 >= #replicas_on(c, vm.host, service) then
+    local here = #there > 0 and vm.host and #replicas_on(c, vm.host, service) or 1
+    if #there > 0 and #there + 1 >= here then
         return reject("SAME_SERVICE", "%s already runs %s, another replica of %s", host.name, there[1].name, service)
     end
 end

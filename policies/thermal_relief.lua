@@ -6,7 +6,7 @@ local state = require "skein.thermal.state"
 local zone = require "skein.thermal.zone"
 
 local P = policy {
-    name = "thermal_relief", api = 1, goal = "relieve", class = "thermal", cooldown = "10m",
+    name = "thermal_relief", api = 2, goal = "relieve", class = "thermal", cooldown = "10m",
     agreement = 2, -- a single reading may be wrong
     description = "relieves overheating hosts, and evacuates zones that lose their cooling",
     params = {
@@ -74,7 +74,8 @@ end
 local sources, zone_task
 local critical, racks = {}, {}
 
-local function is_critical(host) return critical[host.name] end
+-- host is nil if it is that of a new VM.
+local function is_critical(host) return host and critical[host.name] end
 
 local function hot_inlet(c, host)
     local inlet, limit = host.temp.inlet, math.min(c.params.inlet_limit, host.temp.inlet_max or math.huge)
@@ -185,7 +186,7 @@ end
 -- The neighbour of the destination that is nearest to its limit, apart from the VM's own host.
 local function warmest_neighbour(vm, host)
     for _, n in ipairs(racks[host.failure_domain] or {}) do
-        if n.name ~= host.name and n.name ~= vm.host.name then return n end
+        if n.name ~= host.name and not (vm.host and n.name == vm.host.name) then return n end
     end
 end
 
@@ -198,7 +199,8 @@ local function discomfort(c, vm, host)
         return reject("RECOVERING", "%s was too warm, and has not yet stayed %.0f °C below its limit for long enough",
                       host.name, p.recover_below)
     end
-    local n = host.failure_domain ~= vm.host.failure_domain and warmest_neighbour(vm, host)
+    local stays_in_rack = vm.host and vm.host.failure_domain == host.failure_domain
+    local n = not stays_in_rack and warmest_neighbour(vm, host)
     local after = n and n.celsius + (vm.heat or 0) * p.spill / 100
     if n and after > n.limit then
         return reject("HOT_NEIGHBOUR", "%s, a neighbour of %s, would reach %.1f °C, above its limit of %.1f °C",
@@ -214,7 +216,7 @@ function P.filter(c, vm, host)
     local after, comfort = host:after(vm).temp.cpu, limit_of(c, host) - c.params.margin
     if after and after > comfort and not (urgent and (vm.host.temp.cpu or 0) > overheats_at(c, vm.host) - c.params.margin) then
         return reject("NO_HEADROOM", "%s would reach %.1f °C; more than %.1f °C is allowed only while %s is overheating",
-                      host.name, after, comfort, vm.host.name)
+                      host.name, after, comfort, vm.host and vm.host.name or "the VM's host")
     end
     if not urgent then return discomfort(c, vm, host) end
 end

@@ -317,10 +317,10 @@ void node_own_observed(struct node *node, struct step *s, const struct hv_result
     tell(node, s); /* now, so that nobody wakes for it */
 }
 
-static bool reads_day(const Skein__PolicyVersion *version)
+static bool reads_day(const char *name, const Skein__PolicyVersion *version)
 {
     return version != NULL &&
-           policy_text_reads_day((const char *)version->source.data, version->source.len);
+           policy_text_reads_day(name, (const char *)version->source.data, version->source.len);
 }
 
 /* Passes the archive's last day to the view, if that day or the policies have changed. */
@@ -334,8 +334,10 @@ static void update_day_history(struct node *node)
     node->day_generation = library_generation(library);
     Skein__PolicyRecord *const *records = NULL;
     size_t n_records = library_records(library, &records);
-    for (size_t i = 0; i < n_records; i++)
-        is_read |= day != NULL && (reads_day(records[i]->active) || reads_day(records[i]->shadow));
+    for (size_t i = 0; day != NULL && i < n_records; i++) {
+        const Skein__PolicyRecord *r = records[i];
+        is_read |= reads_day(r->name, r->active) || reads_day(r->name, r->shadow);
+    }
     view_set_day(node->view, day, is_read);
 }
 

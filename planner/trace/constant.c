@@ -8,6 +8,13 @@
 static void forget_expectations(json_t *snapshot)
 {
     json_object_del(json_at(snapshot, "decision_state"), "waiting");
+    json_object_del(json_at(snapshot, "decision_state"), "stopping");
+    json_object_del(json_at(snapshot, "decision_state"), "order_budgets");
+    json_object_del(snapshot, "reservations");
+    json_t *rules = json_at(snapshot, "rules");
+    for (size_t i = json_array_size(rules); i-- > 0;)
+        if (starts_with(text_of(json_array_get(rules, i), "name"), MODEL_CLAIM))
+            json_array_remove(rules, i);
     json_object_del(json_at(snapshot, "history"), "week");
     JSON_EACH (host, json_at(snapshot, "hosts"))
         json_object_del(json_at(host, "power"), "needed_for");

@@ -55,7 +55,7 @@ static float *read_row(const struct metric *metric, const void *const *items, in
     return has_values ? TAKE_PTR(row) : NULL;
 }
 
-void measured_add_sample(struct trace *t, const struct model *m)
+void measured_add_sample(struct trace *t, const struct model *m, const int *in_model)
 {
     _cleanup_(freep) const void **hosts = xcalloc((size_t)t->n_hosts + 1, sizeof *hosts);
     _cleanup_(freep) const void **vms = xcalloc((size_t)t->n_vms + 1, sizeof *vms);
@@ -63,10 +63,8 @@ void measured_add_sample(struct trace *t, const struct model *m)
         int h = model_find_host(m, text_of(doc, "name"));
         hosts[i] = h >= 0 ? &m->hosts[h] : NULL;
     }
-    JSON_EACH_AT (i, doc, json_object_get(t->base, "vms")) {
-        int v = model_find_vm(m, text_or(doc, "uuid", text_of(doc, "name")));
-        vms[i] = v >= 0 ? &m->vms[v] : NULL;
-    }
+    for (int v = 0; v < t->n_vms; v++)
+        vms[v] = in_model[v] != MODEL_NONE ? &m->vms[in_model[v]] : NULL;
     if (t->measured == NULL)
         t->measured = xcalloc(1, sizeof *t->measured);
     int sample = t->measured->n_samples;
@@ -115,6 +113,20 @@ static double number_or(const json_t *doc, const char *path, double fallback)
     return json_is_number(value) ? json_number_value(value) : fallback;
 }
 
+static void write_vm_row(struct replay *r, size_t k, const float *row)
+{
+    size_t value = k - (ARRAY_SIZE(metrics) - N_VM_VALUES);
+    bool is_in_doc = !text_is(metrics[k].group, "top");
+    for (int v = 0; v < r->t->measured->n_vms[r->sample]; v++) {
+        if (isnan(row[v]))
+            continue;
+        milli now = llround((double)row[v] * 1000);
+        if (is_in_doc && now != r->vms[v].values[value])
+            write_value(fleet_edit_vm(&r->vms[v]), &metrics[k], row[v]);
+        r->vms[v].values[value] = now;
+    }
+}
+
 void measured_apply(struct replay *r)
 {
     const struct trace *t = r->t;
@@ -122,14 +134,15 @@ void measured_apply(struct replay *r)
         return;
     for (size_t k = 0; k < ARRAY_SIZE(metrics); k++) {
         const float *row = t->measured->rows[k][r->sample];
-        bool is_of_vms = metrics[k].is_of_vms;
-        int n = is_of_vms ? t->measured->n_vms[r->sample] : t->n_hosts;
-        for (int i = 0; row != NULL && i < n; i++)
-            write_value(is_of_vms ? r->vms[i].doc : r->hosts[i].doc, &metrics[k], row[i]);
+        if (row != NULL && metrics[k].is_of_vms)
+            write_vm_row(r, k, row);
+        for (int h = 0; row != NULL && !metrics[k].is_of_vms && h < t->n_hosts; h++)
+            write_value(r->hosts[h].doc, &metrics[k], row[h]);
     }
     /* The replay's own models depend on these two. */
     for (struct fleet_host *h = r->hosts; h < r->hosts + t->n_hosts; h++)
         h->inlet = number_or(h->doc, "temperature.inlet_celsius", h->inlet);
     for (struct fleet_vm *vm = r->vms; vm < r->vms + t->n_vms; vm++)
-        fleet_set_vm_memory(r, vm, number_or(vm->doc, "memory_used_mib", vm->used_mib));
+        if (vm->values[VM_VALUE(memory_used_mib)] != QUANTITY_UNKNOWN)
+            fleet_set_vm_memory(r, vm, (double)vm->values[VM_VALUE(memory_used_mib)] / 1000);
 }

@@ -8,8 +8,9 @@
 #include "planner/core/model/model.h"
 #include "planner/trace/replay.h"
 
-/* Stores the model's measurements as the trace's newest sample. */
-void measured_add_sample(struct trace *t, const struct model *m);
+/* Stores the model's measurements as the trace's newest sample. in_model has the index in the
+ * model, or MODEL_NONE, of each VM of the trace. */
+void measured_add_sample(struct trace *t, const struct model *m, const int *in_model);
 void measured_free(struct measured *measured); /* NULL is fine */
 
 /* Writes the measurements of the replay's current sample into its hosts and VMs. */

@@ -2,8 +2,9 @@
 #include <string.h>
 
 #include "planner/core/constraints/lower.h"
-#include "planner/core/model/model.h"
+#include "planner/core/model/model_parser.h"
 #include "planner/trace/heat.h"
+#include "planner/trace/labels.h"
 #include "planner/trace/measured.h"
 #include "planner/trace/trace.h"
 #include "proto/canon.h"
@@ -15,7 +16,20 @@
 
 static const char *vm_key(const json_t *vm)
 {
-    return text_or(vm, "uuid", text_at(vm, "name"));
+    const char *uuid = json_string_value(json_object_get(vm, "uuid"));
+    return uuid != NULL ? uuid : json_string_value(json_object_get(vm, "name"));
+}
+
+/* Returns the index in the model, or MODEL_NONE, of each VM of the trace. The caller frees it. */
+static int *find_vms(const struct trace *t, const struct model *m)
+{
+    int *at = xcalloc((size_t)t->n_vms + 1, sizeof *at);
+    JSON_EACH_AT (v, vm, json_at(t->base, "vms")) {
+        const char *key = vm_key(vm);
+        bool is_in_order = (int)v < m->n_vms && text_is(m->vms[v].id, key);
+        at[v] = is_in_order ? (int)v : model_find_vm(m, key);
+    }
+    return at;
 }
 
 static int begin(struct trace **ret, const char *text, size_t len, const char *what,
@@ -46,16 +60,15 @@ static void widen_samples(struct trace *t, int n_vms)
 }
 
 /* Adds the snapshot's new VMs to the first snapshot, as stopped. Returns their number. */
-static int add_new_vms(struct trace *t, const struct model *m, const char *text, size_t len)
+static int add_new_vms(struct trace *t, const struct model *m, const int *in_model,
+                       const char *text, size_t len)
 {
     _cleanup_(freep) bool *is_known = xcalloc((size_t)m->n_vms + 1, sizeof *is_known);
     json_t *vms = json_put_array(t->base, "vms");
     int n_before = t->n_vms;
-    JSON_EACH (vm, vms) {
-        int at = model_find_vm(m, vm_key(vm));
-        if (at != MODEL_NONE)
-            is_known[at] = true;
-    }
+    for (int v = 0; v < n_before; v++)
+        if (in_model[v] != MODEL_NONE)
+            is_known[in_model[v]] = true;
     if (!ARRAY_CONTAINS(is_known, m->n_vms, false))
         return 0;
     _cleanup_json_ json_t *snapshot = json_loadb(text, len, 0, NULL);
@@ -80,12 +93,12 @@ static milli find_measured_load(const struct model *m, const struct model_vm *vm
     return is_stale ? 0 : known_or_zero(vm->cpu_used_cores);
 }
 
-static void take_sample(struct trace *t, const struct model *m)
+static void take_sample(struct trace *t, const struct model *m, const int *in_model)
 {
     int sample = t->n_samples - 1;
     JSON_EACH_AT (v, doc, json_at(t->base, "vms")) {
         milli *used = &t->used[trace_cell(t, sample, (int)v)];
-        int at = model_find_vm(m, vm_key(doc));
+        int at = in_model[v];
         enum vm_state state = VM_STOPPED;
         if (at != MODEL_NONE)
             state = m->vms[at].state;
@@ -174,7 +187,8 @@ int trace_recorded_add(struct trace **t, const char *text, size_t len, const cha
                        int *ret_added, struct err *err)
 {
     _cleanup_(model_freep) struct model *m = NULL;
-    int rc = model_parse(text, len, &m, err);
+    const struct model_source source = {.text = text, .len = len, .needs_no_digest = true};
+    int rc = model_parse_shared(&source, NULL, &m, err);
     if (rc < 0)
         return err_wrap(err, "%s", what);
     if (*t != NULL && m->taken_at <= (*t)->at[(*t)->n_samples - 1])
@@ -183,7 +197,12 @@ int trace_recorded_add(struct trace **t, const char *text, size_t len, const cha
     if (*t == NULL && (rc = begin(t, text, len, what, err)) < 0)
         return rc;
     struct trace *trace = *t;
-    *ret_added = add_new_vms(trace, m, text, len);
+    _cleanup_(freep) int *in_model = find_vms(trace, m);
+    *ret_added = add_new_vms(trace, m, in_model, text, len);
+    if (*ret_added > 0) {
+        free(in_model);
+        in_model = find_vms(trace, m);
+    }
     size_t n = (size_t)++trace->n_samples;
     trace->at = xrealloc(trace->at, n, sizeof *trace->at);
     trace->used =
@@ -192,7 +211,8 @@ int trace_recorded_add(struct trace **t, const char *text, size_t len, const cha
     trace->last = n > 1 ? trace->at[n - 1] - trace->at[n - 2] : 60000;
     take_hosts(trace, m);
     take_external(trace, m);
-    measured_add_sample(trace, m);
-    take_sample(trace, m);
+    measured_add_sample(trace, m, in_model);
+    labels_add_sample(trace, m, text, len);
+    take_sample(trace, m, in_model);
     return 0;
 }

@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "planner/trace/heat.h"
+#include "planner/trace/labels.h"
 #include "planner/trace/measured.h"
 #include "planner/trace/planetlab_model.h"
 #include "planner/trace/replay_parts.h"
@@ -101,7 +102,7 @@ int fleet_vm_named(const struct replay *r, const char *uuid, const char *name)
 
 const char *fleet_vm_id(const struct replay *r, int vm)
 {
-    return text_or(r->vms[vm].doc, "uuid", text_at(r->vms[vm].doc, "name"));
+    return r->vms[vm].id;
 }
 
 static void key_add(struct replay *r, const char *key, int vm)
@@ -116,8 +117,12 @@ int replay_new(const struct trace *t, struct replay **ret, struct err *err)
         return err_set(err, ERR_INVALID, "the trace is empty");
     struct replay *r = xcalloc(1, sizeof *r);
     r->t = t;
+    r->n_vms = t->n_vms;
     r->standby_watts = ENERGY_STANDBY_WATTS;
     r->doc = json_deep_copy(t->base);
+    /* No evaluation reads these lists, whose sources would only make each snapshot larger. */
+    json_object_del(json_at(r->doc, "decision_state"), "active");
+    json_object_del(json_at(r->doc, "decision_state"), "inactive");
     r->movers = json_array();
     r->host_index = json_object();
     r->hosts = xcalloc((size_t)MAX(t->n_hosts, 1), sizeof *r->hosts);
@@ -141,6 +146,8 @@ int replay_new(const struct trace *t, struct replay **ret, struct err *err)
         vm->memory_mib = number_in(vm->doc, NULL, "memory_mib", 0);
         vm->used_mib = number_in(vm->doc, NULL, "memory_used_mib", vm->memory_mib);
         vm->last_move = QUANTITY_UNKNOWN;
+        vm->id = text_or(vm->doc, "uuid", text_at(vm->doc, "name"));
+        fleet_take_vm_values(vm);
         key_add(r, json_string_value(json_object_get(vm->doc, "uuid")), v);
         key_add(r, json_string_value(json_object_get(vm->doc, "name")), v);
     }
@@ -162,6 +169,8 @@ void replay_free(struct replay *r)
     json_decref(r->doc);
     json_decref(r->host_index);
     free(r->hosts);
+    for (int v = 0; v < r->n_vms; v++)
+        buf_done(&r->vms[v].text);
     free(r->vms);
     free(r->keys);
     free(r->rows);
@@ -445,6 +454,7 @@ void replay_advance(struct replay *r)
     if (t->cloudsim && r->sample + 1 < t->n_samples)
         cloudsim_end_idle(r);
     r->rows[r->sample++].joules = r->totals.joules;
+    labels_apply(r);
     if (!replay_ended(r))
         fleet_follow_vms(r);
     measured_apply(r);

@@ -43,6 +43,9 @@ int replay_snapshot(struct replay *r, char **ret, size_t *ret_len, struct err *e
  * directions, the plan that only optimises gives way. Returns whether the plan has begun. */
 bool replay_begin(struct replay *r, const struct plan_doc *plan);
 
+/* Makes a policy's earlier stop of this VM final. id may be NULL. */
+void replay_retire_vm(struct replay *r, const char *id);
+
 /* Lets time pass within the sample. Returns false, and does nothing, if the sample would end. */
 bool replay_wait(struct replay *r, msec duration);
 

@@ -3,7 +3,8 @@
 #include <math.h>
 
 #include "planner/trace/replay_parts.h"
-#include "proto/canon.h"
+#include "proto/canon_number.h"
+#include "proto/json_write.h"
 
 #define HOST_MS 3600000
 #define VM_MS 900000
@@ -56,34 +57,55 @@ static json_t *of_host(const struct replay *r, int host, int from)
     return o;
 }
 
-static json_t *of_vm(const struct replay *r, int vm, int from)
+static msec get_step(const struct replay *r)
 {
-    json_t *list = json_array();
-    for (int s = from; s < r->sample; s++) {
-        milli used = r->t->used[(size_t)s * (size_t)r->t->n_vms + (size_t)vm];
-        json_array_append_new(list, used == QUANTITY_UNKNOWN ? json_null() : canon_milli(used));
-    }
-    return json_pack("{s:o}", "cpu.used", list);
+    return MAX(r->now - r->t->at[r->sample - 1], (msec)1000);
 }
 
 void past_put(const struct replay *r, json_t *history)
 {
     if (r->sample == 0)
         return; /* what the first snapshot says of the time before it holds */
-    msec step = MAX(r->now - r->t->at[r->sample - 1], (msec)1000);
+    msec step = get_step(r);
     int of_hosts = MAX(r->sample - (int)MIN(HOST_MS / step, (msec)FLEET_PAST), 0);
-    int of_vms = MAX(r->sample - (int)(VM_MS / step), 0);
-    json_t *hosts = json_object(), *vms = json_object();
+    json_t *hosts = json_object();
     for (int h = 0; h < r->t->n_hosts; h++)
         json_object_set_new(hosts, r->hosts[h].name, of_host(r, h, of_hosts));
-    for (int v = 0; v < r->t->n_vms; v++) {
-        const json_t *uuid = json_object_get(r->vms[v].doc, "uuid");
-        const json_t *id = uuid != NULL ? uuid : json_object_get(r->vms[v].doc, "name");
-        if (!r->vms[v].gone)
-            json_object_set_new(vms, json_string_value(id), of_vm(r, v, of_vms));
-    }
     json_object_set_new(history, "every_s", json_integer(step / 1000));
     json_object_set_new(history, "until", json_string(TIME_TEXT(r->now)));
     json_object_set_new(history, "hosts", hosts);
-    json_object_set_new(history, "vms", vms);
+    json_object_del(history, "vms");
+}
+
+static void write_vm(const struct replay *r, int vm, int from, struct buf *out)
+{
+    json_quote(r->vms[vm].id, strlen(r->vms[vm].id), out);
+    buf_adds(out, ":{\"cpu.used\":[");
+    for (int s = from; s < r->sample; s++) {
+        milli used = r->t->used[trace_cell(r->t, s, vm)];
+        if (s > from)
+            buf_add(out, ",", 1);
+        if (used == QUANTITY_UNKNOWN)
+            buf_adds(out, "null");
+        else
+            canon_add_milli(used, out);
+    }
+    buf_adds(out, "]}");
+}
+
+void past_write_vms(const struct replay *r, struct buf *out)
+{
+    if (r->sample == 0)
+        return;
+    int from = MAX(r->sample - (int)(VM_MS / get_step(r)), 0);
+    const char *separator = "";
+    buf_adds(out, "\"vms\":{");
+    for (int v = 0; v < r->t->n_vms; v++) {
+        if (r->vms[v].gone)
+            continue;
+        buf_adds(out, separator);
+        separator = ",";
+        write_vm(r, v, from, out);
+    }
+    buf_adds(out, "},");
 }

@@ -54,10 +54,31 @@ enum fleet_switch {
     FLEET_STARTED, /* without a load, until the trace shows that the VM runs */
 };
 
+#define VM_VALUE(member) VM_VALUE_##member
+
+enum vm_value {
+
+#define X(member, ...) VM_VALUE(member),
+    VM_METRICS(X)
+#undef X
+        N_VM_VALUES
+};
+
 struct fleet_vm {
-    json_t *doc; /* within replay.doc */
-    int host;    /* -1: nowhere */
-    int left;    /* the host before, or -1 */
+    json_t *doc;     /* within replay.doc; change it only through fleet_edit_vm() */
+    const char *id;  /* its UUID, or else its name; within doc */
+    struct buf text; /* doc as canonical JSON; empty after a change */
+    /* The measurements that change with every sample are kept out of doc (replay_text.c). */
+    milli values[N_VM_VALUES];
+
+    struct {
+        int host, moves_24h;
+        msec last_move;
+        bool is_idle;
+    } written; /* what doc says */
+
+    int host; /* -1: nowhere */
+    int left; /* the host before, or -1 */
     bool moving;
     bool is_active; /* running or paused */
     enum fleet_switch switched;
@@ -83,6 +104,7 @@ struct fleet_act {
     int step, vm;     /* vm -1: concerns the host */
     int from, to;     /* from -1: not known */
     bool is_offline;  /* the VM was shut off when the plan began */
+    bool is_final;    /* of a shutdown */
     msec takes, ends; /* ends -1: not begun */
 };
 
@@ -95,8 +117,10 @@ struct replay {
     const struct trace *t; /* borrowed */
     json_t *doc;           /* the snapshot as it was last made */
     struct fleet_host *hosts;
-    json_t *host_index; /* {NAME: position in hosts}; owned */
+    const json_t *vm_externals; /* those that the VMs' docs have; within the trace, or NULL */
+    json_t *host_index;         /* {NAME: position in hosts}; owned */
     struct fleet_vm *vms;
+    int n_vms;              /* as t->n_vms, but the trace may be freed first */
     struct fleet_key *keys; /* sorted */
     size_t n_keys;
     struct fleet_past *past; /* [FLEET_PAST][n_hosts], in turn */
@@ -130,10 +154,17 @@ int fleet_host_named(const struct replay *r, const char *name); /* or -1 */
 int fleet_vm_named(const struct replay *r, const char *uuid, const char *name);
 const char *fleet_vm_id(const struct replay *r, int vm); /* its UUID, or else its name */
 
+/* Moves the VM's measurements from its doc into its values. */
+void fleet_take_vm_values(struct fleet_vm *vm);
+/* Returns the VM's doc for a change. */
+json_t *fleet_edit_vm(struct fleet_vm *vm);
+/* Writes replay.doc as JSON, with the VMs' values and history. */
+int replay_write_text(struct replay *r, struct buf *out, struct err *err);
+
 /* Starts, stops and restarts the VMs, and sets their memory use, as in the current sample. */
 void fleet_follow_vms(struct replay *r);
 /* Carry out a plan's shutdown and start. */
-void fleet_stop_vm(struct replay *r, struct fleet_vm *vm, const char *policy);
+void fleet_stop_vm(struct replay *r, struct fleet_vm *vm, const char *policy, bool is_final);
 void fleet_start_vm(struct replay *r, struct fleet_vm *vm, const char *policy);
 void fleet_set_vm_memory(struct replay *r, struct fleet_vm *vm, double used_mib);
 void fleet_change_power(struct replay *r, struct fleet_host *h, enum fleet_power power,
@@ -145,6 +176,8 @@ void fleet_end_due(struct replay *r);
 /* Keep what the hosts are like in this sample; put what was kept into the snapshot's history. */
 void past_note(struct replay *r);
 void past_put(const struct replay *r, json_t *history);
+/* Appends the history's member "vms" and a comma, unless the first snapshot's history holds. */
+void past_write_vms(const struct replay *r, struct buf *out);
 
 /* Let time pass, counted as CloudSim does; take away the VMs that it takes for completed now. */
 void cloudsim_pass(struct replay *r, msec until);

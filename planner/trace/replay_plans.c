@@ -40,6 +40,7 @@ static bool act_new(const struct replay *r, const struct plan_action *a, int mov
 {
     *ret = (struct fleet_act){
         .type = a->type, .mover = mover, .step = a->step, .vm = -1, .from = -1, .ends = -1};
+    ret->is_final = a->is_final;
     if (a->type == PLAN_STANDBY || a->type == PLAN_WAKE) {
         ret->to = fleet_host_named(r, a->host);
         ret->takes = a->type == PLAN_WAKE && ret->to >= 0 ? r->hosts[ret->to].wake_ms : 0;
@@ -162,7 +163,7 @@ static void act_begin(struct replay *r, struct fleet_act *a)
     else if (a->type == PLAN_WAKE)
         fleet_change_power(r, &r->hosts[a->to], FLEET_WAKING, policy);
     else if (a->type == PLAN_SHUTDOWN)
-        fleet_stop_vm(r, &r->vms[a->vm], policy);
+        fleet_stop_vm(r, &r->vms[a->vm], policy, a->is_final);
     else if (a->type == PLAN_START)
         fleet_start_vm(r, &r->vms[a->vm], policy);
     else if (!a->is_offline)

@@ -63,6 +63,8 @@ static void set_host(const struct replay *r, struct fleet_host *h)
         json_object_set_new(part(h->doc, "memory"), "used_mib",
                             json_integer(llround(MIN(MAX(h->used_mib, 0.0), total_mib))));
     json_object_set_new(h->doc, "observed_at", time_of(r->now));
+    if (fleet_get_host_state(r, (int)(h - r->hosts)) == HOST_OFFLINE)
+        json_object_set_new(h->doc, "last_failure", time_of(r->now));
     json_object_set_new(part(h->doc, "cpu"), "used_cores", real(MIN(h->asked, h->cores)));
     if (h->asked > 0)
         json_object_set_new(part(h->doc, "pressure"), "cpu", real(100 * missing / h->asked));
@@ -85,22 +87,61 @@ static void set_host(const struct replay *r, struct fleet_host *h)
         json_object_set_new(part(h->doc, "temperature"), "trend_celsius_per_min", real(h->trend));
 }
 
-static void set_vm(const struct replay *r, const struct fleet_vm *vm, int v)
+static void set_vm_place(const struct replay *r, struct fleet_vm *vm)
+{
+    bool has_moved = vm->last_move != QUANTITY_UNKNOWN;
+    int moves_24h = has_moved && r->now - vm->last_move < DAY ? vm->moves_24h : 0;
+    bool is_written = vm->host == vm->written.host && vm->last_move == vm->written.last_move &&
+                      moves_24h == vm->written.moves_24h;
+    if (is_written && vm->text.len > 0)
+        return;
+    vm->written.host = vm->host;
+    vm->written.last_move = vm->last_move;
+    vm->written.moves_24h = moves_24h;
+    json_t *doc = fleet_edit_vm(vm);
+    json_object_set_new(doc, "host",
+                        vm->host >= 0 ? json_string(r->hosts[vm->host].name) : json_null());
+    if (!has_moved)
+        return;
+    json_object_set_new(doc, "last_move", time_of(vm->last_move));
+    json_object_set_new(doc, "previous_host",
+                        vm->left >= 0 ? json_string(r->hosts[vm->left].name) : json_null());
+    json_object_set_new(doc, "moves_24h", json_integer(moves_24h));
+}
+
+/* A VM that is idle from the start keeps the time that the first snapshot gives. */
+static void set_vm_idle_time(const struct replay *r, struct fleet_vm *vm, bool is_idle)
+{
+    if (is_idle == vm->written.is_idle && vm->text.len > 0)
+        return;
+    vm->written.is_idle = is_idle;
+    json_t *doc = fleet_edit_vm(vm);
+    if (!is_idle)
+        json_object_del(doc, "idle_since");
+    else if (text_at(doc, "idle_since") == NULL)
+        json_object_set_new(doc, "idle_since", time_of(r->now));
+}
+
+static void set_vm(const struct replay *r, struct fleet_vm *vm, int v)
 {
     double asked = replay_vm_asked(r, v), got = asked;
     const struct fleet_host *h = vm->host >= 0 ? &r->hosts[vm->host] : NULL;
     if (h != NULL && h->asked > h->cores)
         got = asked * h->cores / h->asked;
-    json_object_set_new(vm->doc, "host", h != NULL ? json_string(h->name) : json_null());
-    json_object_set_new(vm->doc, "cpu_used_cores", real(got));
-    set_external(r, "vms", fleet_vm_id(r, v), vm->doc);
-    if (vm->last_move != QUANTITY_UNKNOWN) {
-        bool today = r->now - vm->last_move < DAY;
-        json_object_set_new(vm->doc, "last_move", time_of(vm->last_move));
-        json_object_set_new(vm->doc, "previous_host",
-                            vm->left >= 0 ? json_string(r->hosts[vm->left].name) : json_null());
-        json_object_set_new(vm->doc, "moves_24h", json_integer(today ? vm->moves_24h : 0));
-    }
+    vm->values[VM_VALUE(cpu_used_cores)] = llround(got * 1000);
+    set_vm_place(r, vm);
+    set_vm_idle_time(r, vm, vm->is_active && llround(asked * 1000) < MODEL_IDLE_MILLICORES);
+}
+
+static void set_vm_externals(struct replay *r)
+{
+    const json_t *all = json_array_get(r->t->external, (size_t)MIN(r->sample, r->t->n_samples - 1));
+    const json_t *of_vms = json_object_get(all, "vms");
+    if (of_vms == r->vm_externals || json_equal(of_vms, r->vm_externals))
+        return;
+    r->vm_externals = of_vms;
+    for (struct fleet_vm *vm = r->vms; vm < r->vms + r->t->n_vms; vm++)
+        set_external(r, "vms", vm->id, fleet_edit_vm(vm));
 }
 
 static void set_moves(struct replay *r)
@@ -148,12 +189,10 @@ int replay_snapshot(struct replay *r, char **ret, size_t *ret_len, struct err *e
     json_object_set_new(r->doc, "taken_at", time_of(r->now));
     for (int h = 0; h < r->t->n_hosts; h++)
         set_host(r, &r->hosts[h]);
-    json_t *vms = json_array();
     for (int v = 0; v < r->t->n_vms; v++)
-        if (!r->vms[v].gone) {
+        if (!r->vms[v].gone)
             set_vm(r, &r->vms[v], v);
-            json_array_append(vms, r->vms[v].doc);
-        }
+    set_vm_externals(r);
     past_put(r, part(r->doc, "history"));
     set_external(r, "cluster", "", r->doc);
     json_t *week = profile_json(&r->profile);
@@ -161,7 +200,11 @@ int replay_snapshot(struct replay *r, char **ret, size_t *ret_len, struct err *e
         json_object_set_new(part(r->doc, "history"), "week", week);
     set_moves(r);
     set_in_flight(r);
-    _cleanup_json_ json_t *doc = json_copy(r->doc);
-    json_object_set_new(doc, "vms", vms);
-    return canon_dump(doc, ret, ret_len, err);
+    _cleanup_(buf_done) struct buf text = {0};
+    if (replay_write_text(r, &text, err) < 0)
+        return -(int)err->code;
+    if (ret_len != NULL)
+        *ret_len = text.len;
+    *ret = buf_take(&text);
+    return 0;
 }

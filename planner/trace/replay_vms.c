@@ -71,8 +71,8 @@ static int choose_host(const struct replay *r, const struct fleet_vm *vm,
 static void set_active(struct replay *r, struct fleet_vm *vm, bool is_active)
 {
     vm->is_active = is_active;
-    json_object_del(vm->doc, "stopped_by");
-    json_put_string(vm->doc, "state", is_active ? "running" : "stopped");
+    json_object_del(fleet_edit_vm(vm), "stopped_by");
+    json_put_string(fleet_edit_vm(vm), "state", is_active ? "running" : "stopped");
     if (vm->host >= 0)
         r->hosts[vm->host].used_mib += is_active ? vm->used_mib : -vm->used_mib;
     r->overlapped = true;
@@ -87,7 +87,7 @@ static void log_power_change(struct replay *r, const struct fleet_vm *vm,
     ARRAY_APPEND(r->power_changes, r->n_power_changes, r->cap_power_changes, change);
 }
 
-void fleet_stop_vm(struct replay *r, struct fleet_vm *vm, const char *policy)
+void fleet_stop_vm(struct replay *r, struct fleet_vm *vm, const char *policy, bool is_final)
 {
     if (!vm->is_active)
         return;
@@ -95,9 +95,17 @@ void fleet_stop_vm(struct replay *r, struct fleet_vm *vm, const char *policy)
     vm->switched = FLEET_STOPPED;
     vm->stopped_by = policy;
     vm->n_stops++;
-    json_put_string(vm->doc, "stopped_by", policy);
+    if (!is_final)
+        json_put_string(fleet_edit_vm(vm), "stopped_by", policy);
     r->totals.shutdowns++;
     log_power_change(r, vm, PLAN_SHUTDOWN, policy);
+}
+
+void replay_retire_vm(struct replay *r, const char *id)
+{
+    int vm = fleet_vm_named(r, id, NULL);
+    if (vm >= 0)
+        json_object_del(fleet_edit_vm(&r->vms[vm]), "stopped_by");
 }
 
 void fleet_start_vm(struct replay *r, struct fleet_vm *vm, const char *policy)
@@ -149,7 +157,7 @@ void fleet_follow_vms(struct replay *r)
             set_active(r, vm, false);
         if (t->memory_mib != NULL && t->memory_mib[cell] > 0) {
             fleet_set_vm_memory(r, vm, t->memory_mib[cell]);
-            json_put_integer(vm->doc, "memory_used_mib", llround(vm->used_mib));
+            vm->values[VM_VALUE(memory_used_mib)] = 1000 * llround(vm->used_mib);
         }
     }
     for (int v = 0; v < t->n_vms; v++) {

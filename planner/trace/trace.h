@@ -32,6 +32,7 @@ struct trace {
     /* The external values, with one item for each sample (recorded.c), or NULL. Owned. */
     json_t *external;
     struct measured *measured;      /* see measured.h; owned, or NULL */
+    struct labels *labels;          /* see labels.h; owned, or NULL */
     double *first_celsius_per_watt; /* [n_hosts] while recorded snapshots are added; owned */
     bool empty_takes_off;           /* a host without VMs draws nothing and needs no waking */
     bool cloudsim;                  /* replays count as CloudSim does (replay_cloudsim.c) */
@@ -53,9 +54,9 @@ void trace_hold_load(struct trace *t, int vm);
 /* ---- recorded */
 
 /* Snapshots come in the order of their taken_at; a new VM starts when it first appears
- * (counted in *ret_added). Later snapshots give the measurements, the hosts that are cordoned,
- * draining, offline, in maintenance or in quarantine, and large changes of a host's cooling.
- * what names the text in messages. */
+ * (counted in *ret_added). Later snapshots give the measurements, the labels, the hosts that are
+ * cordoned, draining, offline, in maintenance or in quarantine, and large changes of a host's
+ * cooling. what names the text in messages. */
 int trace_recorded_add(struct trace **t, const char *text, size_t len, const char *what,
                        int *ret_added, struct err *err);
 

@@ -1,5 +1,5 @@
 /* The program's side of worker/fork_server.h: a copy for each run. The copy takes the request, puts
- * up the walls, answers, ends. */
+ * up the walls, answers, ends. In a simulation, it first answers the requests that follow. */
 #include <errno.h>
 #include <fcntl.h>
 #include <malloc.h>
@@ -13,6 +13,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "planner/core/model/model_parser.h"
 #include "planner/worker/api/policy.h"
 #include "planner/worker/api/tzdata.h"
 #include "planner/worker/confine.h"
@@ -90,6 +91,7 @@ static void read_request(const struct request_header *h, size_t len, struct work
                                    .effort = h->effort,
                                    .has_at = h->has_at,
                                    .power = h->power,
+                                   .is_simulated = h->is_simulated,
                                    .at = h->at,
                                    .limits = h->limits};
     if (ret->snapshot != NULL)
@@ -129,6 +131,62 @@ static void send_answer(const char *text, size_t len)
         _exit(3);
 }
 
+/* ---- the requests of a simulation ---- */
+
+/* The policies of one moment get the same snapshot, so it is parsed only once. */
+struct parsed_snapshot {
+    struct buf text;
+    struct model *model; /* NULL if the text is invalid, which the evaluation then reports */
+};
+
+static const struct model *parse_once(struct parsed_snapshot *last, const char *text, size_t len)
+{
+    if (last->text.len == len && memcmp(last->text.data, text, len) == 0)
+        return last->model;
+    const struct model_source source = {.text = text, .len = len, .needs_no_digest = true};
+    model_free(TAKE_PTR(last->model));
+    model_parse_shared(&source, NULL, &last->model, &(struct err){0});
+    last->text.len = 0;
+    buf_add(&last->text, text, len);
+    return last->model;
+}
+
+static void receive(void *data, size_t len)
+{
+    for (size_t done = 0; done < len;) {
+        ssize_t n = read(WORKER_FD_REPLY, (char *)data + done, len - done);
+        if (n == 0) /* the simulation has ended */
+            _exit(0);
+        if (n < 0 && errno != EINTR)
+            _exit(3);
+        done += (size_t)MAX(n, (ssize_t)0);
+    }
+}
+
+static _Noreturn void serve_simulation(struct worker_request req, struct sandbox_clock *clock)
+{
+    struct parsed_snapshot last = {0};
+    struct request_header *next = NULL;
+    for (;;) {
+        size_t n;
+        if (req.task == WORKER_PLAN && req.snapshot_len > 0)
+            req.model = parse_once(&last, req.snapshot, req.snapshot_len);
+        _cleanup_(freep) char *answer = worker_answer(&req, clock, &n);
+        send_answer(answer, n);
+
+        uint64_t len;
+        receive(&len, sizeof len);
+        if (len < sizeof *next)
+            fail("the request is malformed");
+        next = xrealloc(next, len, 1);
+        receive(next, len);
+        read_request(next, len, &req);
+        tzdata_forget_use();
+    }
+}
+
+/* ---- a run ---- */
+
 static _Noreturn void run(void)
 {
     close(WORKER_FD_CONTROL);
@@ -142,9 +200,15 @@ static _Noreturn void run(void)
     sandbox_start_ticks();
     struct confine_limits limits = {.memory_bytes = (uint64_t)h->limits.process_mib << 20,
                                     .cpu_seconds = (uint64_t)h->limits.run_ms / 1000 + 2};
+    if (req.is_simulated) {
+        limits.cpu_seconds += WORKER_REUSE_MS / 1000;
+        worker_keep_freed_memory();
+    }
     struct err err = {0};
     if (confine_self(&limits, WORKER_FD_REPLY, &err) < 0)
         fail(err.msg);
+    if (req.is_simulated)
+        serve_simulation(req, clock);
     size_t n;
     char *answer = worker_answer(&req, clock, &n);
     send_answer(answer, n);
@@ -182,10 +246,12 @@ static pid_t fork_sibling(void)
     return (pid_t)syscall(SYS_clone, CLONE_PARENT | SIGCHLD, NULL, NULL, NULL, NULL);
 }
 
-static bool asks_for_placement(void)
+static bool loads_many_policies(void)
 {
     struct request_header h;
-    return pread(WORKER_FD_REQUEST, &h, sizeof h, 0) == (ssize_t)sizeof h && h.task == WORKER_PLACE;
+    if (pread(WORKER_FD_REQUEST, &h, sizeof h, 0) != (ssize_t)sizeof h)
+        return false;
+    return h.task == WORKER_PLACE || h.is_simulated;
 }
 
 /* The compiler leaves thousands of small free blocks. Unless they are merged here, each copy merges
@@ -202,7 +268,7 @@ static _Noreturn void stem_main(void)
     merge_free_memory();
     bool has_shipped = false;
     for (uint64_t n_runs = 0; receive_files(); n_runs++) {
-        if (!has_shipped && (n_runs >= RUNS_BEFORE_COMPILING || asks_for_placement())) {
+        if (!has_shipped && (n_runs >= RUNS_BEFORE_COMPILING || loads_many_policies())) {
             policy_compile_shipped();
             merge_free_memory();
             has_shipped = true;

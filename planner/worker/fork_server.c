@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -17,6 +18,8 @@ struct fork_server {
     int control; /* runs' files go out here, their pids come back; -1 without a process */
     bool busy;   /* a run was begun and is not ended */
     pid_t run;   /* its process; 0: not told yet */
+    bool is_waiting;
+    struct waiting_run waiting;
 };
 
 struct fork_server *fork_server_new(void)
@@ -26,8 +29,35 @@ struct fork_server *fork_server_new(void)
     return s;
 }
 
+void fork_server_keep_run(struct fork_server *s, struct waiting_run run)
+{
+    REQUIRE(s->busy && !s->is_waiting);
+    s->waiting = run;
+    s->is_waiting = true;
+}
+
+bool fork_server_take_run(struct fork_server *s, struct waiting_run *ret)
+{
+    if (!s->is_waiting)
+        return false;
+    *ret = s->waiting;
+    s->is_waiting = false;
+    return true;
+}
+
+static void end_waiting_run(struct fork_server *s)
+{
+    struct waiting_run run;
+    if (!fork_server_take_run(s, &run))
+        return;
+    close(run.fd);
+    munmap(run.clock, sizeof *run.clock);
+    fork_server_end(s);
+}
+
 void fork_server_rest(struct fork_server *s)
 {
+    end_waiting_run(s);
     REQUIRE(!s->busy);
     if (s->pid == 0)
         return;
@@ -41,6 +71,7 @@ void fork_server_free(struct fork_server *s)
 {
     if (s == NULL)
         return;
+    end_waiting_run(s);
     if (s->busy)
         fork_server_end(s);
     fork_server_rest(s);
@@ -122,6 +153,7 @@ static int send_files(int control, const int files[FORK_SERVER_FILES])
 
 int fork_server_begin(struct fork_server *s, const int files[FORK_SERVER_FILES], struct err *err)
 {
+    end_waiting_run(s);
     REQUIRE(!s->busy);
     if (s->pid != 0 && send_files(s->control, files) < 0)
         fork_server_rest(s); /* somebody has ended it meanwhile */

@@ -14,9 +14,11 @@
 #include <sys/types.h>
 
 #include "proto/base/err.h"
+#include "proto/base/units.h"
 #include "proto/base/util.h"
 
 struct fork_server;
+struct sandbox_clock;
 
 struct fork_server *fork_server_new(void);    /* its process begins with the first run */
 void fork_server_free(struct fork_server *s); /* NULL is fine */
@@ -38,6 +40,18 @@ int fork_server_begin(struct fork_server *s, const int files[FORK_SERVER_FILES],
 /* The run's own process, a child of this one; 0 where none came to be. Waits for a stem that is
  * still being started. */
 pid_t fork_server_run_pid(struct fork_server *s);
+
+/* A run that has answered, and waits for the next request of its simulation. */
+struct waiting_run {
+    int fd;                      /* its socket */
+    struct sandbox_clock *clock; /* mapped */
+    msec began;                  /* CLOCK_MONOTONIC */
+};
+
+/* Takes the run. It ends when another one begins, or with the stem. */
+void fork_server_keep_run(struct fork_server *s, struct waiting_run run);
+/* Returns false if no run waits. */
+bool fork_server_take_run(struct fork_server *s, struct waiting_run *ret);
 
 /* End the run if it still goes on, and reap it: its wait status, or negative where it never began.
  */

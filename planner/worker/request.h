@@ -15,6 +15,9 @@ enum {
     WORKER_FD_CLOCK,
 };
 
+/* A simulation replaces its worker after this time, because a process has a limit of CPU time. */
+#define WORKER_REUSE_MS 60000
+
 #define WORKER_MAGIC 0x31776e6965c7e1ULL
 
 enum request_text {
@@ -41,11 +44,13 @@ struct request_header {
     int64_t effort;
     int64_t at;
     int32_t task;
-    uint8_t has_seed, has_at, power;
+    uint8_t has_seed, has_at, power, is_simulated;
     struct worker_limits limits;
 };
 
-/* The answer is a uint64_t of its length, then that many bytes of JSON. */
+/* The answer is a uint64_t of its length, then that many bytes of JSON.
+ * In a simulation, further requests follow on the reply's socket, each after its length likewise.
+ */
 
 /* Parent's side: is this answer well-formed? Fills *ret, or says what the worker reported. */
 int reply_parse(const char *text, size_t len, enum worker_task task, struct worker_result *ret,

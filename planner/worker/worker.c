@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <malloc.h>
 #include <poll.h>
 #include <stdio.h>
 #include <sys/mman.h>
@@ -38,7 +39,7 @@ struct worker {
     struct sandbox_clock *clock;        /* shared with the worker; believed for Lua's time only */
     struct worker_limits limits;
     enum worker_task task;
-    msec run_until; /* CLOCK_MONOTONIC */
+    msec began, run_until; /* CLOCK_MONOTONIC; the first is that of the process */
     struct buf reply;
     bool ended;
     char killed[256]; /* why it was ended, or empty */
@@ -117,9 +118,13 @@ static int request_failed(struct err *err)
                    strerror(errno));
 }
 
-/* Writes the request to a memory file. The caller closes *ret_fd, even after a failure. */
-static int write_request(const struct worker_request *req, const struct worker_limits *limits,
-                         int *ret_fd, struct err *err)
+struct encoded_request {
+    struct request_header header;
+    struct text texts[N_TEXTS];
+};
+
+static struct encoded_request encode_request(const struct worker_request *req,
+                                             const struct worker_limits *limits)
 {
     const struct text texts[N_TEXTS] = {
         [TEXT_SNAPSHOT] = {req->snapshot, req->snapshot_len},
@@ -139,11 +144,22 @@ static int write_request(const struct worker_request *req, const struct worker_l
                                .has_seed = req->has_seed,
                                .has_at = req->has_at,
                                .power = req->power,
+                               .is_simulated = req->is_simulated,
                                .limits = *limits};
     for (int i = 0; i < N_TEXTS; i++)
         h.len[i] = texts[i].data != NULL ? texts[i].len : TEXT_ABSENT;
+    struct encoded_request encoded = {.header = h};
+    memcpy(encoded.texts, texts, sizeof texts);
+    return encoded;
+}
+
+/* Writes the request to a memory file. The caller closes *ret_fd, even after a failure. */
+static int write_request(const struct worker_request *req, const struct worker_limits *limits,
+                         int *ret_fd, struct err *err)
+{
+    const struct encoded_request e = encode_request(req, limits);
     int fd = *ret_fd = memory_file("skein-policy-request");
-    if (fd < 0 || write_all(fd, &h, sizeof h) < 0 || write_texts(fd, texts) < 0)
+    if (fd < 0 || write_all(fd, &e.header, sizeof e.header) < 0 || write_texts(fd, e.texts) < 0)
         return request_failed(err);
     return 0;
 }
@@ -191,7 +207,8 @@ static int continue_start(struct worker *w, struct err *err)
     if (fcntl(w->request_fd, F_ADD_SEALS,
               F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) < 0)
         return request_failed(err);
-    w->run_until = clock_mono() + w->limits.run_ms;
+    w->began = clock_mono();
+    w->run_until = w->began + w->limits.run_ms;
     const int files[FORK_SERVER_FILES] = {w->their_fd, w->request_fd, w->clock_fd};
     int rc = fork_server_begin(w->stem, files, err);
     if (rc >= 0)
@@ -213,11 +230,9 @@ static void worker_free(struct worker *w)
 
 DEFINE_CLEANUP(struct worker, worker_free)
 
-int worker_start(const struct worker_request *req, struct worker **ret, struct err *err)
+static struct worker *worker_new(const struct worker_request *req)
 {
-    if (req->policy_len > SANDBOX_SOURCE_MAX)
-        return err_set(err, ERR_POLICY, "%s: larger than 1 MiB", display_name(req->policy_name));
-    _cleanup_(worker_freep) struct worker *w = xcalloc(1, sizeof *w);
+    struct worker *w = xcalloc(1, sizeof *w);
     w->fd = w->their_fd = w->request_fd = w->clock_fd = -1;
     w->task = req->task;
     snprintf(w->name, sizeof w->name, "%s", display_name(req->policy_name));
@@ -228,6 +243,14 @@ int worker_start(const struct worker_request *req, struct worker **ret, struct e
     worker_limits_scale(&w->limits, scales ? req->snapshot_len : 0);
     if (req->task == WORKER_PLACE) /* all active policies share this time */
         w->limits.lua_ms *= 8;
+    return w;
+}
+
+int worker_start(const struct worker_request *req, struct worker **ret, struct err *err)
+{
+    if (req->policy_len > SANDBOX_SOURCE_MAX)
+        return err_set(err, ERR_POLICY, "%s: larger than 1 MiB", display_name(req->policy_name));
+    _cleanup_(worker_freep) struct worker *w = worker_new(req);
     int rc = write_request(req, &w->limits, &w->request_fd, err);
     if (rc == 0)
         rc = make_clock(&w->clock, &w->clock_fd, err);
@@ -382,22 +405,113 @@ int worker_finish(struct worker *worker, struct worker_result *ret, struct err *
                        ret, err);
 }
 
+/* ---- waiting for a worker ---- */
+
+/* Reads what has arrived, if asked to. Ends the worker if one of its clocks has run out. */
+static void await_socket(struct worker *w, short events)
+{
+    struct pollfd pfd = {.fd = w->fd, .events = events};
+    msec wait = worker_deadline(w) - clock_mono();
+    bool is_ready = poll(&pfd, 1, (int)MIN(MAX(wait, (msec)1), (msec)LOOK_MAX_MS)) > 0;
+    if (is_ready && events == POLLIN)
+        worker_read(w);
+    worker_tick(w, clock_mono());
+}
+
+static int await_end(struct worker *w, struct worker_result *ret, struct err *err)
+{
+    while (!w->ended)
+        await_socket(w, POLLIN);
+    return worker_finish(w, ret, err);
+}
+
+/* ---- simulations ---- */
+
+void worker_keep_freed_memory(void)
+{
+    mallopt(M_MMAP_THRESHOLD, 32 << 20); /* the highest that glibc accepts */
+    mallopt(M_TRIM_THRESHOLD, 128 << 20);
+}
+
+/* A worker that does not read its request runs out of time. */
+static void send_bytes(struct worker *w, const char *data, size_t len)
+{
+    while (len > 0 && !w->ended) {
+        ssize_t n = send(w->fd, data, len, MSG_NOSIGNAL);
+        if (n >= 0) {
+            data += n;
+            len -= (size_t)n;
+        } else if (errno == EAGAIN || errno == EINTR) {
+            await_socket(w, POLLOUT);
+        } else {
+            w->ended = true;
+        }
+    }
+}
+
+static void send_request(struct worker *w, const struct worker_request *req)
+{
+    const struct encoded_request e = encode_request(req, &w->limits);
+    _cleanup_(buf_done) struct buf message = {0};
+    uint64_t len = 0;
+    buf_add(&message, &len, sizeof len);
+    buf_add(&message, &e.header, sizeof e.header);
+    for (int i = 0; i < N_TEXTS; i++) {
+        if (e.texts[i].data == NULL)
+            continue;
+        buf_add(&message, e.texts[i].data, e.texts[i].len);
+        buf_add(&message, "", 1);
+    }
+    len = message.len - sizeof len;
+    memcpy(message.data, &len, sizeof len);
+    send_bytes(w, message.data, message.len);
+}
+
+static struct worker *resume(const struct worker_request *req, const struct waiting_run *run)
+{
+    struct worker *w = worker_new(req);
+    w->stem = req->stem;
+    w->fd = run->fd;
+    w->clock = run->clock;
+    w->began = run->began;
+    w->run_until = clock_mono() + w->limits.run_ms;
+    w->clock->used_ns = 0;
+    send_request(w, req);
+    return w;
+}
+
+/* A process serves further requests only as long as it answers each one without an error. */
+static int run_simulated(const struct worker_request *req, struct worker_result *ret,
+                         struct err *err)
+{
+    struct waiting_run run;
+    struct worker *w = NULL;
+    if (fork_server_take_run(req->stem, &run))
+        w = resume(req, &run);
+    else if (worker_start(req, &w, err) < 0)
+        return -(int)err->code;
+    while (!w->ended && !reply_is_whole(w))
+        await_socket(w, POLLIN);
+
+    bool may_stay = !w->ended && clock_mono() - w->began < WORKER_REUSE_MS;
+    if (may_stay && reply_parse(w->reply.data + sizeof(uint64_t), w->reply.len - sizeof(uint64_t),
+                                w->task, ret, err) == 0) {
+        fork_server_keep_run(w->stem, (struct waiting_run){w->fd, TAKE_PTR(w->clock), w->began});
+        w->fd = -1;
+        worker_free(w);
+        return 0;
+    }
+    shutdown(w->fd, SHUT_WR);
+    return await_end(w, ret, err);
+}
+
 int worker_run(const struct worker_request *req, struct worker_result *ret, struct err *err)
 {
     struct worker *w;
+    if (req->is_simulated)
+        return run_simulated(req, ret, err);
     int rc = worker_start(req, &w, err);
-    if (rc < 0)
-        return rc;
-    enum worker_progress p = WORKER_RUNS;
-    while (p == WORKER_RUNS) {
-        struct pollfd pfd = {.fd = worker_fd(w), .events = POLLIN};
-        msec wait = worker_deadline(w) - clock_mono();
-        if (poll(&pfd, 1, (int)MIN(MAX(wait, (msec)1), (msec)LOOK_MAX_MS)) > 0)
-            p = worker_read(w);
-        if (p == WORKER_RUNS)
-            p = worker_tick(w, clock_mono());
-    }
-    return worker_finish(w, ret, err);
+    return rc < 0 ? rc : await_end(w, ret, err);
 }
 
 void worker_result_done(struct worker_result *r)

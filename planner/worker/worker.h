@@ -70,6 +70,10 @@ int worker_finish(struct worker *w, struct worker_result *ret, struct err *err);
 /* All of the above, waiting. */
 int worker_run(const struct worker_request *req, struct worker_result *ret, struct err *err);
 
+/* Stops the allocator from returning memory that the next evaluation of a simulation needs again.
+ */
+void worker_keep_freed_memory(void);
+
 /* First thing in main(): does not return when this process was started to be a worker. */
 void worker_main_if_asked(int argc, char **argv);
 

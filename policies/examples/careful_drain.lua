@@ -1,4 +1,4 @@
-local P = policy { name = "careful_drain", api = 1, goal = "drain", class = "drain", cooldown = "0s" }
+local P = policy { name = "careful_drain", api = 2, goal = "drain", class = "drain", cooldown = "0s" }
 
 local function leaving(c)
     return c.hosts:where(function(h) return h.state == "draining" and #h.vms > 0 end)

@@ -1,6 +1,6 @@
 -- Relieves hosts that use more than 12 cores. Prefers VMs with a low priority, migrates small VMs first, and runs
 -- one migration at a time.
-local P = policy { name = "gentle_relief", api = 1, goal = "relieve", class = "optimise" }
+local P = policy { name = "gentle_relief", api = 2, goal = "relieve", class = "optimise" }
 
 local function busy(c)
     return c.hosts:where(function(h) return (h.cpu.used or 0) > 12 end)

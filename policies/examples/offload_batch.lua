@@ -1,4 +1,4 @@
-local P = policy { name = "offload_batch", api = 1, goal = "drain", scope = { kind = "batch" } }
+local P = policy { name = "offload_batch", api = 2, goal = "drain", scope = { kind = "batch" } }
 
 function P.sources(c)
     return c.hosts:where(function(host) return (host.cpu.util or 0) > 80 end)

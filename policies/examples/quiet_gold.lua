@@ -1,5 +1,5 @@
 local P = policy {
-    name = "quiet_gold", api = 1, goal = "balance",
+    name = "quiet_gold", api = 2, goal = "balance",
     params = { threshold = { type = "percent", default = 10, doc = "CPU imbalance that triggers balancing" } },
     needs = { "host.cpu.util" },
 }

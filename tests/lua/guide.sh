@@ -34,7 +34,7 @@ rm "$tmp/new/mine.lua"
 mkdir -p "$tmp/copy/lib"
 cp "$policies/skein/shortage.lua" "$policies/skein/packing/fleet.lua" "$tmp/copy/lib"
 for name in balance consolidation; do
-    sed -E "s/name = \"$name\", api = 1/name = \"mine\", api = 2/; s/skein\.(packing\.)?(shortage|fleet)/lib.\2/" \
+    sed -E "s/name = \"$name\", api = 2/name = \"mine\", api = 2/; s/skein\.(packing\.)?(shortage|fleet)/lib.\2/" \
         "$policies/$name.lua" >"$tmp/copy/mine.lua"
     cp "$policies/${name}_test.lua" "$tmp/copy/mine_test.lua"
     says "ok: mine" policy check "$tmp/copy/mine.lua"

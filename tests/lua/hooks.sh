@@ -84,8 +84,7 @@ done <<'END'
 2|function P.plan(c) c.memory.vm = c.vms[1] end|store its name
 2|function P.plan(c) c.memory.self = c.memory end|nested more than
 2|function P.plan(c) for i = 1, 5000 do c.memory["k" .. i] = i end end|larger than 16384 bytes
-1|function P.trigger(c) return c.hosts:max("qemu") end|ordered as text
-1|function P.trigger(c) return c.vms:any{ host = "h1" } end|never matches a name
+1|function P.trigger(c) return c.hosts:max("qemu") end|api 1 keeps working
 END
 for policy in "$policies"/*_test.lua; do
     [ -z "$("$skein" policy check "${policy%_test.lua}.lua" 2>&1 >/dev/null)" ] || fail "${policy%_test.lua} has warnings"

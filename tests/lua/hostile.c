@@ -34,6 +34,7 @@ static const char good[] = "local P = policy { name = 'good', api = 1 }\n"
                            "function P.trigger(c) return false, 'calm' end\n"
                            "function P.score(c, vm, host) return 1 end\n";
 
+static bool is_simulated;
 static char *snapshot;
 static struct fork_server
     *stem; /* of each and of the good policy after it, which would meet what it left */
@@ -58,6 +59,7 @@ static msec children_ms(void)
 static int run(const char *text, size_t len, const char *name, msec lua_ms, struct err *err)
 {
     struct worker_request req = {.stem = stem,
+                                 .is_simulated = is_simulated,
                                  .task = WORKER_PLAN,
                                  .snapshot = snapshot,
                                  .snapshot_len = snapshot_len,
@@ -90,6 +92,24 @@ static bool is_expected(const char *expect, const char *outcome)
         if (strstr(outcome, s) != NULL)
             return true;
     return false;
+}
+
+/* The policy meets a worker that has served a simulation before, and a good one follows it. */
+static bool is_contained_in_simulation(const char *text, size_t len, const char *name, msec lua_ms,
+                                       bool must_fail)
+{
+    struct err err = {0};
+    is_simulated = true;
+    bool is_well = run(good, strlen(good), "good.lua", LUA_MS, &err) == 0;
+    bool has_failed = run(text, len, name, lua_ms, &(struct err){0}) < 0;
+    is_well = is_well && run(good, strlen(good), "good.lua", LUA_MS, &err) == 0;
+    is_simulated = false;
+    fork_server_rest(stem);
+    if (!is_well)
+        fprintf(stderr, "%s: a good policy in the same simulation fails: %s\n", name, err.msg);
+    if (must_fail && !has_failed)
+        fprintf(stderr, "%s: is not refused in a simulation\n", name);
+    return is_well && (has_failed || !must_fail);
 }
 
 static bool parent_is_well(int files)
@@ -141,7 +161,9 @@ static bool try_script(const char *directory, const char *name)
                 (long long)passed);
     if (!good_answer)
         fprintf(stderr, "%s: wanted %.100s\n", name, expect);
-    return parent_is_well(files) && good_time && good_answer;
+    bool is_contained =
+        is_contained_in_simulation(text, len, name, lua_ms, !is_expected(expect, "ok") && rc < 0);
+    return parent_is_well(files) && good_time && good_answer && is_contained;
 }
 
 static int by_name(const struct dirent **a, const struct dirent **b)

@@ -18,7 +18,7 @@
 #include "agent/core/orders/storage.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
-#include "agent/core/planning/departure.h"
+#include "agent/core/planning/exported.h"
 #include "agent/core/progress/arrivals.h"
 #include "agent/core/sites/site_refusals.h"
 #include "agent/core/sites/sites.h"
@@ -145,17 +145,23 @@ int api_show_hosts(const struct api_context *c, const struct api_request *r, jso
     return 0;
 }
 
+/* While the cluster has no leader, the fleet lacks what only a leader knows. */
+static struct fleet_model *build_fleet(const struct api_context *c, const char *policy)
+{
+    if (c->state != NULL && c->duty != NULL && api_leads(c))
+        return planning_export_fleet(leader_get_planning(c->duty), c->step, c->view, c->state,
+                                     policy);
+    struct fleet_model *fleet = fleet_build(c->view, c->state, c->step, step_random(c->step));
+    if (c->state != NULL)
+        fleet_add_alerts(fleet, c->state, policy, &c->step->now);
+    return fleet;
+}
+
 int api_show_snapshot(const struct api_context *c, const struct api_request *r, json_t **ret,
                       struct err *err)
 {
-    _cleanup_(fleet_model_freep) struct fleet_model *fleet =
-        fleet_build(c->view, c->state, c->step, step_random(c->step));
-    if (c->state != NULL)
-        fleet_add_alerts(fleet, c->state, NULL, &c->step->now);
-    if (c->state != NULL && api_leads(c))
-        departure_mark_fleet(c->step, c->view, c->state, fleet);
-    if (c->duty != NULL)
-        planning_add_policy_memory(leader_get_planning(c->duty), fleet->terms);
+    _cleanup_(freep) char *policy = api_query_text(r->query, "policy");
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = build_fleet(c, policy);
     _cleanup_json_ json_t *snapshot = snapshot_json(fleet, c->view, c->step->now);
     _cleanup_(freep) char *site = api_query_text(r->query, "site");
     _cleanup_(freep) char *to_site = api_query_text(r->query, "to_site");

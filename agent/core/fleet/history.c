@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "planner/core/model/metrics.h"
+#include "planner/core/model/model.h"
 #include "proto/base/sorted.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -23,6 +23,7 @@ static const char *const vm_names[] = {"cpu.used"};
 struct track {
     char *key; /* owned */
     msec heard;
+    msec idle_since;       /* of a VM: the end of its last busy minute; 0: it has no measurement */
     struct series *series; /* [n_series of its table]; owned */
     int32_t *ring;         /* of all of them; owned */
 };
@@ -185,6 +186,7 @@ static void table_rewind(struct table *t, msec wall)
     for (size_t i = 0; i < t->n; i++) {
         struct track *track = &t->tracks[i];
         track->heard = MIN(track->heard, wall);
+        track->idle_since = MIN(track->idle_since, wall);
         for (size_t k = 0; k < t->n_series; k++)
             series_rewind(&track->series[k], t->size, minute_of(wall));
     }
@@ -231,30 +233,58 @@ void history_host(struct history *h, const Skein__HostSummary *s, msec wall)
 void history_vm(struct history *h, const char *uuid, int64_t used_millicores, msec wall)
 {
     struct track *track = track_get(&h->vms, uuid, reach_minute(h, wall));
-    add(&h->vms, track, 0, true, used_millicores, wall);
+    struct table *t = &h->vms;
+    int64_t last = minute_of(track->heard);
+    bool is_continued =
+        track->idle_since != 0 && wall - track->heard < (t->size - 1) * HISTORY_EVERY;
+    add(t, track, 0, true, used_millicores, wall);
+    if (!is_continued)
+        track->idle_since = wall;
+    else if (last < minute_of(wall) &&
+             track->series->means[last % t->size] >= MODEL_IDLE_MILLICORES)
+        track->idle_since = minute_of(wall) * HISTORY_EVERY;
+}
+
+static struct track *find_track(const struct table *t, const char *key)
+{
+    size_t at = LOWER_BOUND(i, t->n, strcmp(t->tracks[i].key, key) < 0);
+    return at < t->n && strcmp(t->tracks[at].key, key) == 0 ? &t->tracks[at] : NULL;
+}
+
+void history_note_stopped_vm(struct history *h, const char *uuid)
+{
+    struct track *track = find_track(&h->vms, uuid);
+    if (track != NULL)
+        track->idle_since = 0;
+}
+
+msec history_get_idle_since(const struct history *h, const char *uuid)
+{
+    const struct track *track = find_track(&h->vms, uuid);
+    return track != NULL && track->idle_since != 0 ? track->idle_since : QUANTITY_UNKNOWN;
 }
 
 size_t history_read_host(struct history *h, const char *host, const char *name, msec wall,
                          int32_t ret[HISTORY_OF_HOST])
 {
     struct table *t = &h->hosts;
-    size_t at = LOWER_BOUND(i, t->n, strcmp(t->tracks[i].key, host) < 0);
-    if (at == t->n || strcmp(t->tracks[at].key, host) != 0)
+    struct track *track = find_track(t, host);
+    if (track == NULL)
         return 0;
     for (size_t k = 0; k < t->n_series; k++)
         if (strcmp(t->names[k], name) == 0)
-            return series_values(&t->tracks[at].series[k], t->size, reach_minute(h, wall), ret);
+            return series_values(&track->series[k], t->size, reach_minute(h, wall), ret);
     return 0;
 }
 
 static void copy_track(struct table *to, const struct table *from, const char *key)
 {
-    size_t at = LOWER_BOUND(i, from->n, strcmp(from->tracks[i].key, key) < 0);
-    if (at == from->n || strcmp(from->tracks[at].key, key) != 0)
+    const struct track *source = find_track(from, key);
+    if (source == NULL)
         return;
-    const struct track *source = &from->tracks[at];
     struct track *copy = track_get(to, key, 0);
     copy->heard = source->heard;
+    copy->idle_since = source->idle_since;
     memcpy(copy->ring, source->ring, to->n_series * (size_t)to->size * sizeof *copy->ring);
     for (size_t i = 0; i < to->n_series; i++) {
         copy->series[i] = source->series[i];

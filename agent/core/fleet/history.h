@@ -26,6 +26,11 @@ void history_follow_clock(struct history *h, msec wall);
 
 void history_host(struct history *h, const Skein__HostSummary *summary, msec wall);
 void history_vm(struct history *h, const char *uuid, int64_t used_millicores, msec wall);
+void history_note_stopped_vm(struct history *h, const char *uuid);
+
+/* Returns since when no minute of the VM has been busy (MODEL_IDLE_MILLICORES), however long ago
+ * that is, or QUANTITY_UNKNOWN. */
+msec history_get_idle_since(const struct history *h, const char *uuid);
 
 /* Returns the number of means in one series of a host. An unknown mean is INT32_MIN. */
 size_t history_read_host(struct history *h, const char *host, const char *name, msec wall,
@@ -48,8 +53,9 @@ void history_write(struct history *h, msec wall, const json_t *day, const json_t
 struct view;
 
 /* Sets the last day from the archive, which may be NULL. view_history() always includes it, but
- * the snapshots of evaluations are smaller without it. Both functions are defined in view.c. */
+ * the snapshots of evaluations are smaller without it. These functions are defined in view.c. */
 void view_set_day(struct view *view, json_t *day, bool policies_read_it);
 const json_t *view_get_day(const struct view *view);
+const struct history *view_get_history(const struct view *view);
 
 #endif

@@ -415,7 +415,9 @@ void view_detail(struct view *view, const Skein__HostDetail *detail, struct mome
     take_vms(view, e, detail, now);
     for (size_t i = 0; i < e->host.n_vms; i++) {
         const Skein__VmDetail *vm = e->host.vms[i];
-        if (is_running(vm) && vm->has_cpu_used_millicores)
+        if (!is_running(vm))
+            history_note_stopped_vm(view->history, vm->uuid);
+        else if (vm->has_cpu_used_millicores)
             history_vm(view->history, vm->uuid, vm->cpu_used_millicores, moment_world(&now));
     }
 }
@@ -441,6 +443,11 @@ void view_set_day(struct view *view, json_t *day, bool policies_read_it)
 const json_t *view_get_day(const struct view *view)
 {
     return view->day;
+}
+
+const struct history *view_get_history(const struct view *view)
+{
+    return view->history;
 }
 
 json_t *view_history(const struct view *view, struct moment now)

@@ -150,7 +150,9 @@ void ha_release_vm(struct ha *ha, const Skein__VmRelease *release, struct ha_tim
     if (known == NULL || known->desired->changed_ms != release->changed_ms)
         return;
     Skein__VmRecord *vm = ha_edit(ha, release->uuid, NULL, now);
-    if (desired_is_stopped_by_skein(vm->desired) || desired_is_stopping(vm->desired))
+    if (release->is_final)
+        desired_make_stop_final(vm, release->policy, now);
+    else if (desired_is_stopped_by_skein(vm->desired) || desired_is_stopping(vm->desired))
         release_stop(vm, now);
     else
         drop_override(vm->desired, release->policy);

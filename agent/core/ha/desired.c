@@ -228,6 +228,15 @@ void desired_follow_state(Skein__VmRecord *vm, Skein__RecordState before,
         follow_failure(vm, before, now);
 }
 
+void desired_make_stop_final(Skein__VmRecord *vm, const char *policy, struct ha_time now)
+{
+    if (!now.keeps_desired || policy == NULL || !text_is(desired_get_policy(vm->desired), policy))
+        return;
+    Skein__DesiredState next = desired_make(DESIRED(OFF), DECIDED_BY(POLICY), policy);
+    HA_SET(&next, confirmed, vm->desired->confirmed);
+    desired_set(vm, next, now);
+}
+
 void desired_end_stop(Skein__VmRecord *vm, struct ha_time now)
 {
     desired_set(vm, make_resumed(vm->desired), now);

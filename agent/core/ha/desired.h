@@ -7,6 +7,7 @@
  *   The VM is seen to start                          running
  *   The VM is seen to shut down, or to be deleted    off, unless Skein has asked for the shutdown
  *   Permit of a shutdown (state/desired.h)           off until the policy or the drain releases it
+ *   A policy retires the VM (c:retire)               off
  *   skein cluster shutdown (whole.h)                 off until the cluster start
  *   The cause of a stop has ended                    running
  *   skein ha restart, skein ha acknowledge           running, off
@@ -69,6 +70,9 @@ void desired_follow_state(Skein__VmRecord *vm, Skein__RecordState before,
 /* The VM has started, or a user has asked for that. `report` may be NULL. */
 void desired_note_start(Skein__VmRecord *vm, Skein__DesiredState next,
                         const Skein__VmReport *report, struct ha_time now);
+
+/* Skein no longer starts the VM, if it is this policy that has stopped it. */
+void desired_make_stop_final(Skein__VmRecord *vm, const char *policy, struct ha_time now);
 
 /* The VM should run again. Unless it does, it is recorded as down, so that the health reports it,
  * and high availability restarts it if it is protected. */

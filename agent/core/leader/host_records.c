@@ -4,6 +4,7 @@
 #include "agent/core/fleet/view_thermal.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/model/snapshot.h"
+#include "agent/core/state/cluster.h"
 #include "agent/core/state/hosts.h"
 #include "proto/codec.h"
 
@@ -127,6 +128,29 @@ static void note_last_report(const struct round *r, const struct view_host *h,
     CODEC_SET(status, sequence, h->summary->sequence);
 }
 
+/* A user may switch off a host that is drained or in maintenance, or whose cluster is shut down. */
+static bool is_in_service(const struct round *r, const char *host)
+{
+    const struct admin *admin = state_admin(r->state);
+    if (admin_drains(admin, host) ||
+        admin_host_state(admin, host) == SKEIN__HOST_STATE__HOST_MAINTENANCE)
+        return false;
+    return state_get_cluster_shutdown_or_start(r->state) == NULL;
+}
+
+static void note_failure(const struct round *r, const char *host, Skein__HostPhase before,
+                         Skein__HostStatus *status)
+{
+    bool is_lost = status->phase == HOST_PHASE(UNKNOWN) || status->phase == HOST_PHASE(OFF);
+    if (before == HOST_PHASE(ON) && is_lost && is_in_service(r, host)) {
+        CODEC_SET(status, failed_ms, (uint64_t)r->s->now.wall);
+        status->has_recovered_ms = 0;
+        status->recovered_ms = 0;
+    }
+    if (status->phase == HOST_PHASE(ON) && status->has_failed_ms && !status->has_recovered_ms)
+        CODEC_SET(status, recovered_ms, (uint64_t)r->s->now.wall);
+}
+
 /* ---- corrections ---- */
 
 static void compare_host(const struct round *r, const struct view_host *h)
@@ -144,6 +168,7 @@ static void compare_host(const struct round *r, const struct view_host *h)
     } else {
         CODEC_SET(&status, phase, judge_silent_host(r, h, record));
     }
+    note_failure(r, h->name, host_record_phase(record), &status);
     if (view_find(r->view, h->name) != NULL) /* only the view has thermal states */
         take_baseline(h, &status);
     if (status.heard_ms == 0)

@@ -1,5 +1,6 @@
 #include "agent/core/model/fleet.h"
 
+#include "agent/core/fleet/history.h"
 #include "agent/core/model/concurrency.h"
 #include "agent/core/model/connectivity.h"
 #include "agent/core/model/external.h"
@@ -16,7 +17,6 @@
 #include "agent/core/state/state.h"
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/model/network.h"
-#include "planner/core/model/policy_text.h"
 #include "planner/core/model/settings.h"
 #include "proto/base/names.h"
 #include "proto/json_read.h"
@@ -133,6 +133,17 @@ static json_t *failures_list(const struct state *state, const struct moment *now
     return list;
 }
 
+json_t *fleet_describe_policy(const char *name, const Skein__PolicyVersion *v)
+{
+    json_t *item = json_pack("{s:s, s:s%}", "name", name, "source", v->source.data, v->source.len);
+    if (item == NULL || v->n_hooks == 0)
+        return item;
+    for (size_t i = 0; i < v->n_hooks; i++)
+        json_array_append_new(json_put_array(item, "hooks"), json_string(v->hooks[i]));
+    json_put_flag(item, "guards", v->guards);
+    return item;
+}
+
 /* Lists the source of each active policy that may affect other decisions than its own plans. */
 static json_t *guards_list(const struct state *state)
 {
@@ -142,12 +153,9 @@ static json_t *guards_list(const struct state *state)
     for (size_t i = 0; i < n; i++) {
         const Skein__PolicyVersion *v = records[i]->active;
         if (v == NULL || records[i]->switched_to != NULL ||
-            !policy_text_is_shared((const char *)v->source.data, v->source.len))
+            !policy_traits_affect_others(library_get_traits(v)))
             continue;
-        json_t *source = json_stringn((const char *)v->source.data, v->source.len);
-        if (source != NULL)
-            json_array_append_new(
-                list, json_pack("{s:s, s:o}", "name", records[i]->name, "source", source));
+        json_array_append_new(list, fleet_describe_policy(records[i]->name, v));
     }
     return list;
 }
@@ -316,6 +324,16 @@ static void add_failed_arrivals(struct fleet_model *fleet, const struct state *s
     }
 }
 
+static void add_idle_times(struct fleet_model *fleet, const struct view *view)
+{
+    FOR_EACH_FLEET_VM (vm, fleet) {
+        if (vm->state != VM_RUNNING || vm->uuid == NULL || vm->cpu_used_cores == QUANTITY_UNKNOWN)
+            continue;
+        if (vm->cpu_used_cores < MODEL_IDLE_MILLICORES)
+            vm->idle_since = history_get_idle_since(view_get_history(view), vm->uuid);
+    }
+}
+
 struct fleet_model *fleet_build(const struct view *view, const struct state *state,
                                 const struct step *s, uint64_t seed)
 {
@@ -323,6 +341,7 @@ struct fleet_model *fleet_build(const struct view *view, const struct state *sta
     json_put_integer(fleet->terms, "seed", seed & SEED_MASK);
     fleet_add_hosts(fleet, view, state, s);
     fleet_add_vms(fleet, view, state, &s->now, NULL);
+    add_idle_times(fleet, view);
     add_terms(fleet, view, state, s);
     learn_put(state, &s->now, fleet);
     connectivity_put_silent_guests(fleet, view, s->now.wall);

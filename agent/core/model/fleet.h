@@ -65,4 +65,7 @@ void fleet_list_manager_rules(json_t *rules, const struct view *view,
 /* Returns true if an active policy has reserve=standby. state may be NULL. */
 bool fleet_reserve_may_sleep(const struct state *state, const struct node_conf *conf);
 
+/* Returns an item of a snapshot's guards as a new reference, or NULL if the source is not UTF-8. */
+json_t *fleet_describe_policy(const char *name, const Skein__PolicyVersion *v);
+
 #endif

@@ -115,6 +115,17 @@ static void set_power(struct model_host *h, const Skein__HostCapability *c,
         h->curve_watts[i] = c->curve_milliwatts[i];
 }
 
+/* A failure lasts until the host reports again. */
+static void set_last_failure(struct model_host *h, const struct state *state,
+                             const struct moment *now)
+{
+    const Skein__HostStatus *status = state_host_status(state, h->name);
+    if (status == NULL || !status->has_failed_ms)
+        return;
+    h->last_failure = status->has_recovered_ms ? reported_time(in_world(now, status->recovered_ms))
+                                               : moment_world(now);
+}
+
 void fleet_add_host(struct fleet_model *fleet, const struct view_host *host,
                     const struct state *state, const struct step *s)
 {
@@ -144,6 +155,7 @@ void fleet_add_host(struct fleet_model *fleet, const struct view_host *host,
     if (reports_get_hypervisor_state(summary) == TRI_NO)
         h->cannot_receive = "its hypervisor is not responding";
     set_power(h, capability, state, &s->now);
+    set_last_failure(h, state, &s->now);
 }
 
 /* ---- all hosts ---- */

@@ -3,8 +3,8 @@
  * The leader asks as soon as a host is suspected, so the answers are ready before the host is
  * proven to be off. A restart uses the answers that have arrived, and never waits for one. */
 #include "agent/core/needs/recover_priv.h"
+#include "agent/core/planning/policy_hooks.h"
 #include "agent/core/state/cluster.h"
-#include "planner/core/model/policy_text.h"
 
 #define PAIRS_MAX 5000 /* the VMs with the highest priority come first */
 #define TAG_RULES_MAX 2000
@@ -57,7 +57,7 @@ static const Skein__PolicyRecord *find_policy_with_hooks(const struct state *sta
     for (size_t i = 0; i < n_records; i++) {
         Skein__PolicyRecord *r = records[i];
         if (r->active != NULL && r->switched_to == NULL &&
-            policy_text_has_api_2((const char *)r->active->source.data, r->active->source.len))
+            library_get_traits(r->active).has_shared_hooks)
             return r;
     }
     return NULL;
@@ -119,10 +119,11 @@ static uint64_t ask_policy(struct recovery_round *r, const char *policy, const c
                            (struct job_recipient){take_reply, r->needs});
 }
 
-static bool has_only_shared_hooks(const char *source, size_t len)
+/* A policy without a trigger has only the hooks that ask_hooks() covers. */
+static bool has_trigger(const struct recovery_round *r, const struct evaluator *policy)
 {
-    return policy_text_has_api_2(source, len) &&
-           memmem(source, len, "trigger", strlen("trigger")) == NULL;
+    const Skein__PolicyVersion *v = policy_hooks_find_version(r->needs->planning, policy, r->state);
+    return v == NULL || library_get_traits(v).has_trigger;
 }
 
 static void ask_hooks(struct recovery_round *r, struct restart_advice *a)
@@ -150,7 +151,7 @@ static void ask_filters(struct recovery_round *r, struct restart_advice *a)
         const char *source =
             planning_get_source(r->needs->planning, policy, r->state, &len, digest);
         if (source == NULL || policy->in_shadow || policy->implicit || policy->q.failures > 0 ||
-            has_only_shared_hooks(source, len))
+            !has_trigger(r, policy))
             continue;
         a->tokens[n++] = ask_policy(r, policy->policy, source, len, pairs);
     }

@@ -26,7 +26,8 @@ struct releases {
     size_t n;
 };
 
-static void add_release(struct releases *list, const Skein__VmRecord *vm, const char *policy)
+static void add_release(struct releases *list, const Skein__VmRecord *vm, const char *policy,
+                        bool is_final)
 {
     if (list->n == RELEASES_MAX)
         return;
@@ -35,6 +36,8 @@ static void add_release(struct releases *list, const Skein__VmRecord *vm, const 
     release->uuid = vm->uuid;
     release->policy = (char *)policy;
     CODEC_SET(release, changed_ms, vm->desired->changed_ms);
+    if (is_final)
+        CODEC_SET(release, is_final, 1);
     list->pointers[list->n++] = release;
 }
 
@@ -100,7 +103,7 @@ static void release_vms(struct needs_pass *pass)
             continue;
         bool is_due = state_stop_has_ended(pass->state, &at.desired);
         if (still_runs(pass, at.vm) || (is_due && needs_recovery(pass, at.vm)))
-            add_release(&list, at.vm, NULL);
+            add_release(&list, at.vm, NULL, false);
     }
     propose_releases(pass->needs->term, pass->s, RELEASE_KEY, &list);
 }
@@ -112,15 +115,21 @@ void needs_release_for_policy(struct needs_pass *pass, const char *policy, const
     if (state_cluster_version(pass->state) < CLUSTER_VERSION_0_8)
         return;
     list.n = 0;
-    JSON_EACH (uuid, uuids) {
-        const Skein__VmRecord *vm = ha_vm(state_ha(pass->state), or_empty(json_string_value(uuid)));
+    JSON_EACH (item, uuids) {
+        const char *uuid = text_or(item, "retire", or_empty(json_string_value(item)));
+        const Skein__VmRecord *vm = ha_vm(state_ha(pass->state), uuid);
         if (vm == NULL)
             continue;
         const Skein__DesiredState *desired = vm->desired;
         bool is_stopped = text_is(desired_get_policy(desired), policy);
+        if (json_is_object(item)) {
+            if (is_stopped)
+                add_release(&list, vm, policy, true);
+            continue;
+        }
         if (is_stopped ? needs_recovery(pass, vm)
                        : texts_contain_n(desired->overrides, desired->n_overrides, policy))
-            add_release(&list, vm, policy);
+            add_release(&list, vm, policy, false);
     }
     snprintf(key, sizeof key, RELEASE_KEY " %s", policy);
     propose_releases(pass->needs->term, pass->s, key, &list);

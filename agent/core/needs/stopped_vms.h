@@ -15,7 +15,8 @@
 void needs_state_stopped_vms(struct needs_pass *pass);
 
 /* Takes the UUIDs of the VMs that should run according to the policy's last answer, and that the
- * policy has stopped or a user has started against it. */
+ * policy has stopped or a user has started against it. An item {"retire": UUID} makes the policy's
+ * stop final. */
 void needs_release_for_policy(struct needs_pass *pass, const char *policy, const json_t *uuids);
 
 /* Takes the result of the last request, if that was for stopped VMs. `obstacle` is NULL if the

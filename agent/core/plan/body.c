@@ -183,6 +183,7 @@ static int read_move(const struct place *at, unsigned step, struct plan_move *m,
     m->reason = xstrdup(text_of(at->object, "reason"));
     m->files = approved_files_read(json_object_get(at->object, "files"));
     m->ejects = json_is_true(json_object_get(at->object, "ejects"));
+    m->is_final = json_is_true(json_object_get(at->object, "final"));
     if (read_type(at, m, err) < 0 || get_name(at, "id", PLAN_ACTION_ID_MAX - 1, &m->id, err) < 0)
         return -(int)err->code;
     bool power = plan_move_is_power(m);

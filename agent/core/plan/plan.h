@@ -37,6 +37,7 @@ struct plan_move {
     char *definition; /* start: the domain XML to define first, or NULL */
     bool autostart;   /* start, with a definition: set the autostart flag */
     bool ejects;      /* migrate: the source may eject media whose files are gone */
+    bool is_final;    /* a policy's shutdown: Skein does not start the VM again */
     char *files;      /* that it copies (base/approved_files.h) */
     /* Of a restart: the digest of the signed definition (ha/restart.h), and when the outage began.
      */

@@ -3,6 +3,7 @@
 #include "agent/core/model/fleet.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/planning.h"
+#include "agent/core/planning/policy_hooks.h"
 #include "agent/core/planning/power_pause.h"
 #include "planner/core/model/shipped.h"
 #include "planner/core/place.h"
@@ -105,8 +106,11 @@ json_t *planning_placement_policies(const struct planning *planning, const struc
         if (source == NULL)
             continue;
         const char *shipped = shipped_policy(e->policy, &shipped_len);
+        const Skein__PolicyVersion *stored = policy_hooks_find_version(planning, e, state);
         if (shipped != NULL && len == shipped_len && memcmp(source, shipped, len) == 0)
             json_array_append_new(list, json_pack("{s:s}", "name", e->policy));
+        else if (stored != NULL)
+            json_array_append_new(list, fleet_describe_policy(e->policy, stored));
         else
             json_array_append_new(
                 list, json_pack("{s:s, s:s%}", "name", e->policy, "source", source, len));

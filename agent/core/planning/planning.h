@@ -69,6 +69,7 @@ struct evaluator {
                                 * NULL; owned */
     msec cooldown;             /* the cooldown that this policy version declares */
     json_t *memory;            /* c.memory after this version's last evaluation; owned, or NULL */
+    msec hooks_compared_at;    /* q.at of the last answer that policy_hooks.h has read */
     struct shadow shadow;
     struct drain_trial trial;
     bool implicit;        /* the drains' policy, where the configuration does not name it: it ... */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/core/planning/planning.h"
+#include "agent/core/planning/policy_hooks.h"
 #include "proto/json_read.h"
 
 #define BROKEN_AFTER 3          /* failures in a row of a version that never answered */
@@ -161,6 +162,7 @@ void planning_update_policies(struct planning *planning, struct step *s, const s
     for (size_t i = 0; i < planning->n_evaluators; i++)
         if (s->now.mono >= planning->evaluators[i].omitted_until)
             planning->evaluators[i].omitted_until = 0;
+    policy_hooks_record(planning, s, state);
     planning_choose_drain_policy(planning, s, state);
 }
 
@@ -218,8 +220,10 @@ void planning_add_guards(const struct planning *planning, const struct state *st
         const char *source = e != NULL && e->broken[0] != '\0'
                                  ? planning_get_source(planning, e, state, &len, digest)
                                  : NULL;
-        if (source != NULL)
+        if (source != NULL) {
             json_object_set_new(guard, "source", json_stringn(source, len));
+            json_object_del(guard, "hooks"); /* they belong to the broken version */
+        }
         /* Lua cannot interrupt such a hook, so it would take the asking worker down with it. */
         if (e != NULL && ((e->q.failures > 0 && e->is_stuck) || e->omitted_until != 0))
             json_object_set_new(guard, "failure", json_string("over the time limit"));

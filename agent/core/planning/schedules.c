@@ -1,6 +1,7 @@
 #include "agent/core/planning/schedules.h"
 
 #include "proto/json_read.h"
+#include "proto/json_write.h"
 
 /* A copy takes minutes, and a shut-off VM does not keep its host from entering standby. */
 #define SOON_MS (30 * (msec)60000)
@@ -31,12 +32,9 @@ json_t *schedules_list(const struct planning *planning, bool starts)
     return events;
 }
 
-void schedules_keep_vms(const struct planning *planning, const struct step *s, const char *policy,
-                        struct fleet_model *fleet)
+void schedules_add_stopping_vms(const struct planning *planning, const struct step *s,
+                                struct fleet_model *fleet)
 {
-    const struct evaluator *e = planning_find_evaluator(planning, policy, false);
-    if (e == NULL || e->class == NULL || !e->class->is_preference)
-        return;
     _cleanup_json_ json_t *stops = schedules_list(planning, false);
     JSON_EACH_MEMBER (uuid, stop, stops) {
         const struct model_vm *vm = fleet_find_vm(fleet, uuid);
@@ -44,10 +42,7 @@ void schedules_keep_vms(const struct planning *planning, const struct step *s, c
             continue;
         if (json_integer_at_path(stop, "at") > moment_world(&s->now) + SOON_MS)
             continue;
-        _cleanup_(freep) char *name = xasprintf("policy %s is about to stop %.60s",
-                                                text_of(stop, "policy"), or_empty(vm->name));
-        json_array_append_new(json_object_get(fleet->terms, "rules"),
-                              json_pack("{s:s, s:s, s:s, s:[s]}", "name", name, "type", "keep",
-                                        "enforcement", "must", "vms", uuid));
+        json_t *stopping = json_put_object(json_at(fleet->terms, "decision_state"), "stopping");
+        json_put_string(stopping, uuid, text_of(stop, "policy"));
     }
 }

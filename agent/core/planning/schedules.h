@@ -8,8 +8,9 @@
  * in milliseconds of the world's clock, and is 0 if a policy already asks for it. */
 json_t *schedules_list(const struct planning *planning, bool starts);
 
-/* Keeps an optimising policy from copying the disks of a VM that is about to stop. */
-void schedules_keep_vms(const struct planning *planning, const struct step *s, const char *policy,
-                        struct fleet_model *fleet);
+/* Adds the VMs with local disks that are about to stop as decision_state.stopping: {UUID: policy}.
+ * An optimising policy does not copy their disks. */
+void schedules_add_stopping_vms(const struct planning *planning, const struct step *s,
+                                struct fleet_model *fleet);
 
 #endif

@@ -110,7 +110,7 @@ struct fleet_model *planning_build_fleet(const struct planning *planning, const 
     if (purpose->asked)
         planning_drop_back_off(fleet->terms);
     else if (purpose->policy != NULL)
-        schedules_keep_vms(planning, s, purpose->policy, fleet);
+        schedules_add_stopping_vms(planning, s, fleet);
     /* The hosts and the voters of 0.7.0 refuse such a plan. */
     if (state_cluster_version(state) < CLUSTER_VERSION_0_8)
         json_object_set_new(json_object_get(fleet->terms, "decision_state"), "starts_copy_no_disks",

@@ -56,7 +56,8 @@ Skein__DesiredState state_describe_stop(const struct state *st, const struct pla
                                         const struct plan_move *move)
 {
     if (plan_move_is_policy_power(body, move))
-        return desired_make(DESIRED(OFF_UNTIL), DECIDED_BY(POLICY), body->policy);
+        return desired_make(move->is_final ? DESIRED(OFF) : DESIRED(OFF_UNTIL), DECIDED_BY(POLICY),
+                            body->policy);
     const Skein__HostAdmin *drain = admin_host(st->admin, move->from);
     const char *fallback = drain != NULL ? admin_fallback_of(drain, move->uuid) : NULL;
     if (drain != NULL && fallback == NULL)

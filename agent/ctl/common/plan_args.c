@@ -1,7 +1,7 @@
 #include "agent/ctl/common/plan_args.h"
 
 #include "agent/ctl/common/params.h"
-#include "agent/ctl/common/shipped.h"
+#include "agent/ctl/common/stored_policies.h"
 #include "proto/base/names.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -105,6 +105,15 @@ void plan_args_take_policy(struct plan_args *a)
     a->cli.n_operands--;
 }
 
+static int read_policy(const char *operand, const char *snapshot, size_t len, char **ret,
+                       size_t *ret_len, struct err *err)
+{
+    _cleanup_json_ json_t *stored = NULL;
+    if (!stored_policies_is_file(operand) && stored_policies_parse(snapshot, len, &stored, err) < 0)
+        return -(int)err->code;
+    return stored_policies_read_source(stored, operand, ret, ret_len, err);
+}
+
 int plan_args_run_policy(const struct plan_args *a, const char *snapshot, size_t len,
                          struct worker_result *ret, struct err *err)
 {
@@ -135,7 +144,7 @@ int plan_args_run_request(const struct plan_args *a, const char *planning_reques
         request.moves = planning_request;
     }
     if (a->policy != NULL) {
-        rc = policy_source_read(a->policy, &policy, &request.policy_len, err);
+        rc = read_policy(a->policy, snapshot, len, &policy, &request.policy_len, err);
     } else {
         policy = xstrdup("policy { name = 'eval', api = 2 }.plan = function() end");
         request.policy_len = strlen(policy);

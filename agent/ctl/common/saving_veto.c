@@ -1,6 +1,6 @@
 /* saving_veto.c - finds out whether the hooks of the active policies prevent all consolidation. */
 #include "agent/ctl/common/saving.h"
-#include "planner/core/model/policy_text.h"
+#include "planner/core/model/policy_traits.h"
 #include "planner/worker/plan/planning.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
@@ -27,7 +27,7 @@ static json_t *plan_consolidation(const json_t *snapshot)
 static bool has_basic_policy(const json_t *snapshot)
 {
     JSON_EACH (policy, json_at(snapshot, "guards"))
-        if (policy_text_has_api_2(text_of(policy, "source"), strlen(text_of(policy, "source"))))
+        if (policy_traits_from_json(policy).has_shared_hooks)
             return true;
     return false;
 }

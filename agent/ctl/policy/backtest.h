@@ -11,7 +11,8 @@
 struct backtest_options {
     char **paths; /* of the policies */
     int n_paths;
-    const json_t *active; /* [{"name", "source"}] that run too, unless a path has that policy */
+    const json_t *stored; /* the cluster's policies (stored_policies.h), or NULL */
+    bool runs_active;     /* the active ones run too, unless a path has that policy */
     const char *trace, *svg;
     const char *snapshot; /* for a CSV file; NULL: the running cluster */
     struct csv_options table;
@@ -32,9 +33,9 @@ struct backtest_policy {
     const char *name;                                 /* within the manifest */
     int errors;                                       /* evaluations that failed */
     char last_error[sizeof((struct err *)NULL)->msg]; /* also of a single hook call */
-    char *blocked_why; /* why its last evaluation left a VM misplaced; owned, or NULL */
-    json_t *last_body, *last_hints; /* of its last evaluation; owned, or NULL */
-    char *vm_power_refusal;         /* why it once could not stop or start a VM; owned, or NULL */
+    json_t *last_body, *last_hints;                   /* of its last evaluation; owned, or NULL */
+    /* {subject: {"text", "from", "samples"}} of the wishes that it has had in vain; owned */
+    json_t *unmet;
 };
 
 /* Begins as {.o = ...}. */

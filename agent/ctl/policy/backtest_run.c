@@ -3,14 +3,16 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/params.h"
-#include "agent/ctl/common/shipped.h"
+#include "agent/ctl/common/stored_policies.h"
 #include "agent/ctl/policy/backtest.h"
 #include "planner/core/model/policy_text.h"
+#include "planner/core/model/policy_traits.h"
 #include "planner/trace/replay_state.h"
 #include "planner/worker/fork_server.h"
 #include "planner/worker/worker.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 #define RUN_MS 600000 /* of one evaluation: a busy machine shall not cut a search short */
 
@@ -18,8 +20,7 @@ static void release_policy(struct backtest_policy *p)
 {
     free(p->source);
     free(p->params_text);
-    free(p->blocked_why);
-    free(p->vm_power_refusal);
+    json_decref(p->unmet);
     json_decref(p->last_body);
     json_decref(p->last_hints);
     json_decref(p->manifest);
@@ -41,6 +42,7 @@ struct worker_request backtest_make_request(const struct backtest *b,
                                             const struct backtest_policy *p, enum worker_task task)
 {
     return (struct worker_request){.stem = b->stem,
+                                   .is_simulated = true,
                                    .task = task,
                                    .power = true,
                                    .limits = {.run_ms = RUN_MS},
@@ -106,7 +108,7 @@ static int add_policy(struct backtest *b, const char *path, struct err *err)
 {
     struct backtest_policy *p = &b->policies[b->n_policies++];
     *p = (struct backtest_policy){.path = path, .params = json_object()};
-    int rc = policy_source_read(path, &p->source, &p->len, err);
+    int rc = stored_policies_read_source(b->o->stored, path, &p->source, &p->len, err);
     if (rc == 0)
         rc = check(b, p, err);
     for (const struct backtest_policy *other = b->policies; rc == 0 && other < p; other++)
@@ -121,6 +123,8 @@ static int add_policy(struct backtest *b, const char *path, struct err *err)
 static int add_active_policy(struct backtest *b, const json_t *item, struct err *err)
 {
     const char *given = text_of(item, "name"), *source = text_of(item, "source");
+    if (!json_path_is_true(item, "is_active") || text_at(item, "source") == NULL)
+        return 0;
     if (FIND_BY_TEXT(b->policies, b->n_policies, name, given) != NULL)
         return 0;
     struct backtest_policy p = {
@@ -136,13 +140,14 @@ static int add_active_policy(struct backtest *b, const json_t *item, struct err 
 int backtest_load(struct backtest *b, struct err *err)
 {
     int rc = 0;
+    worker_keep_freed_memory();
     b->stem = b->o->stem != NULL ? b->o->stem : fork_server_new();
     b->policies =
-        xcalloc((size_t)b->o->n_paths + json_array_size(b->o->active), sizeof *b->policies);
+        xcalloc((size_t)b->o->n_paths + json_array_size(b->o->stored), sizeof *b->policies);
     for (int i = 0; i < b->o->n_paths && rc == 0; i++)
         rc = add_policy(b, b->o->paths[i], err);
-    JSON_EACH (item, b->o->active)
-        if (rc == 0)
+    JSON_EACH (item, b->o->stored)
+        if (rc == 0 && b->o->runs_active)
             rc = add_active_policy(b, item, err);
     JSON_EACH_MEMBER (key, value, b->o->params)
         if (rc == 0)
@@ -162,10 +167,13 @@ int backtest_load(struct backtest *b, struct err *err)
 void backtest_add_guards(const struct backtest *b, struct replay *r)
 {
     for (const struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++) {
-        if (b->n_policies == 1 || !policy_text_is_shared(p->source, p->len))
+        if (b->n_policies == 1 ||
+            !policy_traits_affect_others(policy_traits_from_json(p->manifest)))
             continue;
         replay_put_named(r, "guards",
-                         json_pack("{s:s, s:s%}", "name", p->name, "source", p->source, p->len));
+                         json_pack("{s:s, s:s%, s:O, s:O}", "name", p->name, "source", p->source,
+                                   p->len, "hooks", json_at(p->manifest, "hooks"), "guards",
+                                   json_at(p->manifest, "guards")));
         if (json_object_size(p->params) > 0)
             replay_put_named(r, "policies",
                              json_pack("{s:s, s:O}", "name", p->name, "params", p->params));
@@ -181,15 +189,24 @@ static void note_health(struct backtest_policy *p, const struct worker_result *r
     json_decref(p->last_hints);
     p->last_body = json_incref(result->body);
     p->last_hints = json_incref(json_at(result->health, "hints"));
-    const json_t *refusal = json_array_get(json_at(result->body, "refused"), 0);
-    if (json_path_is_true(result->body, "vm_power") && text_at(refusal, "message") != NULL)
-        replace_copy(&p->vm_power_refusal, text_at(refusal, "message"));
-    free(TAKE_PTR(p->blocked_why));
-    bool has_plan = json_array_size(json_at(result->body, "steps")) > 0;
-    if (json_path_is_true(result->health, "misplaced") && !has_plan)
-        p->blocked_why = xstrdup(text_of(result->body, "reason"));
-    else if (text_at(result->health, "stranded") != NULL)
-        p->blocked_why = xstrdup(text_at(result->health, "stranded"));
+}
+
+/* While a plan runs, a wish may only have to wait for its end. */
+static void note_unmet_wishes(struct backtest_policy *p, const struct replay *r,
+                              const json_t *health)
+{
+    if (p->unmet == NULL)
+        p->unmet = json_object();
+    JSON_EACH_MEMBER (subject, text, json_at(health, "unmet")) {
+        json_t *wish = json_object_get(p->unmet, subject);
+        if (wish == NULL && replay_busy(r))
+            continue;
+        if (wish == NULL) {
+            wish = json_pack("{s:O, s:s}", "text", text, "from", TIME_TEXT(replay_now(r)));
+            json_object_set_new(p->unmet, subject, wish);
+        }
+        json_count_up(wish, "samples");
+    }
 }
 
 /* The hooks allow, prefer and limits also run in the evaluations of other policies. */
@@ -221,7 +238,10 @@ int backtest_decide(const struct backtest *b, struct backtest_policy *p, struct 
     if (rc < 0)
         return rc;
     note_health(p, &result);
+    note_unmet_wishes(p, r, result.health);
     note_other_policies(b, result.health);
+    JSON_EACH (release, json_at(result.health, "releases"))
+        replay_retire_vm(r, text_at(release, "retire"));
     replay_set_memory(r, text_of(result.manifest, "digest"), json_at(result.health, "memory"));
     rc = plan_doc_from_json(result.body, &plan, err);
     if (rc < 0 || !replay_begin(r, plan))
@@ -252,7 +272,7 @@ int backtest_run(struct backtest *b, struct replay *r, int n_samples, struct err
     bool shows = isatty(STDERR_FILENO);
     bool reads_day = false;
     for (const struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++)
-        reads_day = reads_day || policy_text_reads_day(p->source, p->len);
+        reads_day = reads_day || policy_text_reads_day(p->name, p->source, p->len);
     backtest_add_guards(b, r);
     for (int i = 0; !replay_ended(r); i++) {
         int rc = replay_is_in_gap(r) ? 0 : decide_all(b, r, err);

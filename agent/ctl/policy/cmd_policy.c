@@ -5,11 +5,13 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/shipped.h"
+#include "agent/ctl/common/stored_policies.h"
+#include "agent/ctl/policy/policy_prompt.h"
 #include "agent/ctl/policy/policy_spelling.h"
 #include "agent/ctl/policy/settling.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/model/model.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
 
@@ -23,11 +25,12 @@ static const char examples[] =
     "  skein policy new mine\n"
     "  skein policy shadow mine.lua\n";
 
-static int check_file(const char *path, const char *roster, json_t **ret, struct err *err)
+static int check_file(const char *path, const json_t *stored, const char *roster, json_t **ret,
+                      struct err *err)
 {
     _cleanup_(freep) char *text = NULL;
     struct worker_request req = {.task = WORKER_CHECK, .policy_name = path};
-    int rc = policy_source_read(path, &text, &req.policy_len, err);
+    int rc = stored_policies_read_source(stored, path, &text, &req.policy_len, err);
     if (rc < 0)
         return rc;
     req.policy = text;
@@ -124,7 +127,7 @@ static int check_settling(const struct cli *cli, const struct check_args *a, jso
     _cleanup_json_ json_t *report = NULL;
     struct err err = {0};
     fflush(stdout);
-    if (settling_run(cli, &a->settling, &report, &err) < 0)
+    if (settling_run(&a->settling, &report, &err) < 0)
         return cli_failed(&err);
     JSON_EACH (manifest, manifests)
         json_object_set(manifest, "settling", report);
@@ -145,7 +148,7 @@ static int check_all(const struct cli *cli, const struct check_args *a)
     for (int i = 0; i < n; i++) {
         struct err err = {0};
         json_t *m = NULL;
-        int rc = check_file(paths[i], a->roster, &m, &err);
+        int rc = check_file(paths[i], a->policies.stored, a->roster, &m, &err);
         const char *same = rc == 0 ? earlier(manifests, paths, m) : NULL;
         if (same != NULL)
             rc = err_set(&err, ERR_EXISTS, "%s: the policy name \"%s\" is already used by %s",
@@ -164,6 +167,21 @@ static int check_all(const struct cli *cli, const struct check_args *a)
     return status;
 }
 
+static int read_cluster(const struct cli *cli, const char *path, json_t **ret_snapshot,
+                        json_t **ret_stored, struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    _cleanup_(model_freep) struct model *m = NULL;
+    size_t len;
+    if (policy_read_snapshot(cli, path, NULL, &text, &len, err) < 0 ||
+        model_parse(text, len, &m, err) < 0 ||
+        canon_parse(text, len, "snapshot", ret_snapshot, err) < 0)
+        return -(int)err->code;
+    if (m->taken_at != QUANTITY_UNKNOWN) /* a snapshot may have it in another notation */
+        json_object_set_new(*ret_snapshot, "taken_at", json_string(TIME_TEXT(m->taken_at)));
+    return stored_policies_list(*ret_snapshot, ret_stored, err);
+}
+
 static CLI_COMMAND(
     cmd_check, struct check_args, a,
     (.name = "policy check", .formats = CLI_JSON, .min = 1, .max = INT_MAX),
@@ -177,7 +195,8 @@ static CLI_COMMAND(
     "With --cluster or --snapshot, also simulate the policies beside the active ones at a "
     "constant\n"
     "load. Exit with status 1 if they fail or do not settle. The cluster is not changed.\n"
-    "Warn about each hook that never refuses, prefers or acts in the simulation.\n\n",
+    "Warn about each wish that stays unmet at some time of the simulation, and about each hook\n"
+    "that never refuses, prefers or acts.\n\n",
     OPTION("--cluster", a.uses_cluster, "Simulate the running cluster"),
     OPTION("--snapshot FILE", a.snapshot, "Simulate this snapshot; - is standard input"),
     OPTION("--at TIME", a.at,
@@ -199,8 +218,7 @@ static CLI_COMMAND(
     int seconds = SETTLING_HOURS_MAX * 3600;
     if (cli_quantity(cli, "--duration", a.duration, UNIT_SECONDS, seconds, &seconds) != 0)
         return 2;
-    a.settling =
-        (struct settling_request){&a.policies, a.snapshot, (seconds + 3599) / 3600, false, 0};
+    a.settling = (struct settling_request){&a.policies, NULL, (seconds + 3599) / 3600, false, 0};
     if (cli_time(cli, "--at", a.at, &a.settling.has_at, &a.settling.at) != 0)
         return 2;
     if (a.settling.hours < SETTLING_HOURS_MIN)
@@ -221,6 +239,11 @@ static CLI_COMMAND(
     a.policies.paths = cli->operands;
     a.policies.n_paths = cli->n_operands;
     a.policies.params = params;
+    _cleanup_json_ json_t *snapshot = NULL, *stored = NULL;
+    if (simulates && read_cluster(cli, a.snapshot, &snapshot, &stored, err) < 0)
+        return cli_failed(err);
+    a.settling.snapshot = snapshot;
+    a.policies.stored = stored;
     return check_all(cli, &a);
 }
 

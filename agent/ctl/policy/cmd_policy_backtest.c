@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/ctl/common/declare.h"
+#include "agent/ctl/common/stored_policies.h"
 #include "agent/ctl/policy/backtest.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "agent/ctl/policy/estimate.h"
@@ -95,7 +96,7 @@ static int read_csv(const struct cli *cli, const struct backtest_options *o, str
     _cleanup_(freep) char *snapshot = NULL;
     _cleanup_(import_done) struct import im = {0};
     size_t len;
-    if (policy_read_snapshot(cli, o->snapshot, &snapshot, &len, err) < 0 ||
+    if (policy_read_snapshot(cli, o->snapshot, NULL, &snapshot, &len, err) < 0 ||
         import_init(&im, snapshot, len, err) < 0 ||
         load_files_import(&im, o->trace, &o->table, err) < 0)
         return -(int)err->code;
@@ -120,18 +121,25 @@ static int assume_installation(struct backtest *b, struct trace *t, struct err *
     return 0;
 }
 
-static int backtest(const struct cli *cli, const struct backtest_options *o, struct err *err)
+static int backtest(const struct cli *cli, struct backtest_options *o, struct err *err)
 {
+    _cleanup_json_ json_t *stored = NULL;
     _cleanup_(backtest_done) struct backtest b = {.o = o};
     _cleanup_(trace_freep) struct trace *t = NULL, *unmoved = NULL;
     _cleanup_(replay_freep) struct replay *r = NULL, *idle = NULL;
     _cleanup_json_ json_t *report = NULL;
-    int rc = backtest_load(&b, err);
-    if (rc == 0 && o->csv)
+    int rc = 0;
+    worker_keep_freed_memory();
+    if (o->csv)
         rc = read_csv(cli, o, &t, &report, err);
-    else if (rc == 0)
+    else
         rc = o->planetlab ? read_planetlab(o, &t, &unmoved, err) : read_recorded(o, &t, err);
     b.import = report;
+    if (rc == 0)
+        rc = stored_policies_list(t->base, &stored, err);
+    o->stored = stored;
+    if (rc == 0)
+        rc = backtest_load(&b, err);
     if (rc == 0 && !o->planetlab)
         rc = assume_installation(&b, t, err);
     if (rc == 0)
@@ -169,7 +177,7 @@ CLI_COMMAND(
     "making no moves. The replay models migration time, power and CPU temperature.\n"
     "Several policies run together as in a cluster: guards apply, and a plan that only optimises\n"
     "gives way to a conflicting plan. Every plan counts as approved.\n\n"
-    "  POLICY              A Lua file, or the name of a shipped policy\n",
+    "  POLICY              A Lua file, or the name of a policy, with the recorded parameters\n",
     OPTION("--trace DIR", a.options.trace,
            "Read the load from DIR: snapshots named NAME.json (recorded), or one\n"
            "file of 288 percentages per VM (planetlab). A CSV file has the columns\n"

@@ -5,9 +5,11 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/plan_args.h"
+#include "agent/ctl/common/stored_policies.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "agent/ctl/policy/policy_prompt.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/model/settings.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -70,7 +72,7 @@ static void print_moves(const json_t *body)
             if (json_path_equals(a, "type", "migrate"))
                 printf("move     %s: %s -> %s: %s\n", text_of(a, "vm"), text_of(a, "from"),
                        text_of(a, "to"), text_of(a, "reason"));
-            else if (text_at(a, "vm") == NULL)
+            else
                 printf("%-8s %s\n", text_of(a, "type"), text_of(a, "reason"));
 }
 
@@ -85,8 +87,9 @@ static void print_text(const struct worker_result *r)
     printf("plan     %ld actions in %zu steps, %zu refusals\n", count_actions(r->body),
            json_array_size(json_object_get(r->body, "steps")),
            json_array_size(json_object_get(r->body, "refused")));
-    if (json_integer_at_path(r->manifest, "api") >= 2)
-        print_moves(r->body);
+    print_moves(r->body);
+    JSON_EACH_MEMBER (subject, wish, json_at(r->health, "unmet"))
+        printf("unmet    %s\n", or_empty(json_string_value(wish)));
     print_waits(json_object_get(r->body, "approvals_required"));
     print_hooks(r->health);
     print_notes(r->notes);
@@ -106,10 +109,31 @@ static int print_json(const struct worker_result *r, struct err *err)
     return print_canonical_json(doc, err);
 }
 
+/* A file replaces the active version together with its parameters, which is easy to overlook. */
+static void warn_of_active_params(const struct plan_args *a, const char *snapshot, size_t len,
+                                  const json_t *manifest)
+{
+    _cleanup_json_ json_t *stored = NULL, *params = NULL;
+    struct err ignored;
+    const char *name = text_of(manifest, "name");
+    if (!stored_policies_is_file(a->policy) || a->params != NULL ||
+        stored_policies_parse(snapshot, len, &stored, &ignored) < 0)
+        return;
+    const char *source = text_of(json_find_object_by_string(stored, "name", name), "source");
+    settings_read(source, strlen(source), &params, NULL, &ignored);
+    if (json_object_size(params) > 0)
+        fprintf(stderr,
+                "warning: the cluster runs %s with parameters, which do not apply to a file; to "
+                "evaluate the cluster's version, give the name %s instead\n",
+                name, name);
+}
+
 static int eval(const struct plan_args *a, const char *snapshot, size_t len, struct err *err)
 {
     _cleanup_(worker_result_done) struct worker_result r = {0};
     int rc = plan_args_run_policy(a, snapshot, len, &r, err);
+    if (rc == 0)
+        warn_of_active_params(a, snapshot, len, r.manifest);
     if (rc == 0 && a->json)
         rc = print_json(&r, err);
     else if (rc == 0)
@@ -129,6 +153,7 @@ CLI_COMMAND(
     "usage: skein policy eval [OPTION]... POLICY\n"
     "       skein policy eval [OPTION]... [-e LUA]... [POLICY]\n\n"
     "Evaluate a policy once, on the running cluster or on a snapshot. Nothing is changed.\n"
+    "POLICY is a file, or the name of a policy, which then has the cluster's parameters.\n"
     "Show the outcome, the calls and errors of each hook, and the policy's notes and output.\n"
     "With -e, print the value of an expression instead. The variable c is the cluster.\n"
     "Without a policy and without -e, read expressions from a prompt.\n"
@@ -153,7 +178,7 @@ CLI_COMMAND(
     plan_args_take_policy(&a);
     if (a.cli.n_operands > 0)
         return cli_usage(&a.cli, "name exactly one policy");
-    if (policy_read_snapshot(cli, a.snapshot, &snapshot, &len, err) < 0)
+    if (policy_read_snapshot(cli, a.snapshot, a.policy, &snapshot, &len, err) < 0)
         return cli_failed(err);
     if (a.policy == NULL || given.is_interactive || given.expressions[0] != NULL)
         return policy_prompt_run(&a, snapshot, len, given.expressions);

@@ -2,14 +2,13 @@
  * cluster with its active policies, or of a snapshot with one. */
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/params.h"
-#include "agent/ctl/common/shipped.h"
+#include "agent/ctl/common/stored_policies.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "agent/ctl/policy/explain_vm.h"
-#include "agent/ctl/policy/policy_held.h"
+#include "agent/ctl/policy/policy_prompt.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
-#include "tls/pki/file.h"
 
 #define PLANS_LOOKED_AT 20 /* for the one that brought the VM to its host */
 
@@ -41,45 +40,27 @@ static int take_run(const struct cli *cli, struct words *w, struct worker_reques
     return policy_params_take(cli, &w->params);
 }
 
-static int add_file(struct explain_vm *x, const char *path, struct err *err)
+static int add_policy(struct explain_vm *x, const json_t *stored, const char *operand,
+                      struct err *err)
 {
     char *source = NULL;
     size_t len;
-    int rc = policy_source_read(path, &source, &len, err);
+    int rc = stored_policies_read_source(stored, operand, &source, &len, err);
     if (rc == 0)
-        explain_vm_add(x, xstrdup(path), source, len);
+        explain_vm_add(x, xstrdup(operand), source, len);
     return rc;
 }
 
-/* The version that runs: not the active one, where that is broken. */
-static int add_held(const struct cli *cli, struct explain_vm *x, const char *name, struct err *err)
-{
-    size_t len;
-    _cleanup_json_ json_t *record = NULL;
-    int rc = cli_http_get_json(cli, &record, err, "/v1/policies/%s", name);
-    if (rc < 0)
-        return rc;
-    const char *digest = text_or(record, "run.digest", text_of(record, "active.digest"));
-    char *source = policy_held(record, digest, &len);
-    if (source == NULL)
-        return err_set(err, ERR_NOT_FOUND, "policy %s changed during the request; try again", name);
-    explain_vm_add(x, xstrdup(name), source, len);
-    return 0;
-}
-
-/* Those that are asked now: that of drains rests while there is none. */
-static int add_active(const struct cli *cli, struct explain_vm *x, const json_t *policies,
+/* The drain policy rests while no host is being drained. */
+static int add_active(struct explain_vm *x, const json_t *stored, const json_t *states,
                       struct err *err)
 {
-    JSON_EACH (p, policies) {
-        const char *name = text_of(p, "name");
-        if (!json_is_object(json_object_get(p, "active")) ||
-            text_at(p, "switched.person") != NULL || json_path_equals(p, "state", "resting") ||
-            name[strspn(name, POLICY_NAME_CHARS)] != '\0')
+    JSON_EACH (p, stored) {
+        const char *name = text_of(p, "name"), *source = text_at(p, "source");
+        if (json_path_equals(json_find_object_by_string(states, "name", name), "state", "resting"))
             continue;
-        int rc = add_held(cli, x, name, err);
-        if (rc < 0)
-            return rc;
+        if (json_path_is_true(p, "is_active") && source != NULL)
+            explain_vm_add(x, xstrdup(name), xstrdup(source), strlen(source));
     }
     if (x->n == 0)
         return err_set(err, ERR_NOT_FOUND,
@@ -88,24 +69,20 @@ static int add_active(const struct cli *cli, struct explain_vm *x, const json_t 
     return 0;
 }
 
-/* Only the planner knows all VMs: without it the policies' list is refused, and says so. */
-static int ask_cluster(const struct cli *cli, struct words *w, struct explain_vm *x,
-                       struct err *err)
+static int read_input(const struct cli *cli, struct words *w, struct explain_vm *x, struct err *err)
 {
-    _cleanup_json_ json_t *doc = NULL, *snapshot = NULL;
-    int rc = cli_call(cli, "/v1/policies", NULL, &doc, err);
-    if (rc == 0)
-        rc = w->policy != NULL ? add_file(x, w->policy, err)
-                               : add_active(cli, x, json_object_get(doc, "policies"), err);
-    if (rc == 0)
-        rc = cli_call(cli, "/v1/snapshot", NULL, &snapshot, err);
-    return rc < 0 ? rc : canon_dump(snapshot, &w->text, &x->run.snapshot_len, err);
-}
-
-static int ask_file(struct words *w, struct explain_vm *x, struct err *err)
-{
-    int rc = file_read_text(w->snapshot, SNAPSHOT_MAX, &w->text, &x->run.snapshot_len, err);
-    return rc < 0 ? rc : add_file(x, w->policy, err);
+    _cleanup_json_ json_t *stored = NULL, *list = NULL;
+    /* Only the leader knows all VMs. Without one, this request is refused, and says so. */
+    if (w->snapshot == NULL && cli_call(cli, "/v1/policies", NULL, &list, err) < 0)
+        return -(int)err->code;
+    if (policy_read_snapshot(cli, w->snapshot, w->policy, &w->text, &x->run.snapshot_len, err) <
+            0 ||
+        stored_policies_parse(w->text, x->run.snapshot_len, &stored, err) < 0)
+        return -(int)err->code;
+    x->run.snapshot = w->text;
+    if (w->policy != NULL)
+        return add_policy(x, stored, w->policy, err);
+    return add_active(x, stored, json_at(list, "policies"), err);
 }
 
 /* ---- who brought it there ---- */
@@ -210,16 +187,14 @@ int policy_explain_vm(const struct cli *cli, const char *vm, const char *host, j
     _cleanup_(words_done) struct words w = {0};
     _cleanup_(explain_vm_done) struct explain_vm x = {
         .run = {.task = WORKER_PLAN, .power = true}, .vm = vm, .host = host};
-    int rc = ask_cluster(cli, &w, &x, err);
-    x.run.snapshot = w.text;
+    int rc = read_input(cli, &w, &x, err);
     return rc < 0 ? rc : explain_vm_run(&x, ret, err);
 }
 
 static int explain(const struct cli *cli, struct words *w, struct explain_vm *x, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    int rc = w->snapshot != NULL ? ask_file(w, x, err) : ask_cluster(cli, w, x, err);
-    x->run.snapshot = w->text;
+    int rc = read_input(cli, w, x, err);
     if (rc == 0 && w->params.all != NULL && x->n > 0) {
         _cleanup_json_ json_t *params = params_for_policy(
             w->params.all, w->params.texts, x->policies[0].source, x->policies[0].len);

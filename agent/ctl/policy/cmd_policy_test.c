@@ -178,6 +178,8 @@ static void print_report(const char *policy, const json_t *r)
         bool ok = json_is_true(json_object_get(t, "ok"));
         printf("%s %s%s%s\n", ok ? "ok    " : "FAILED", text_of(t, "name"), ok ? "" : "\n       ",
                ok ? "" : text_of(t, "message"));
+        JSON_EACH (line, json_object_get(t, "printed"))
+            printf("       printed: %s\n", json_string_value(line));
     }
     JSON_EACH (t, json_object_get(r, "failures"))
         printf("FAILED %s: not %s: %s\n", text_of(t, "test"), text_of(t, "property"),

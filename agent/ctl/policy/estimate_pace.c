@@ -101,7 +101,7 @@ static int ask_if_due(struct estimator *e, struct pace *pace, int n_hosts, struc
 static bool reads_day(const struct backtest *b)
 {
     for (const struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++)
-        if (policy_text_reads_day(p->source, p->len))
+        if (policy_text_reads_day(p->name, p->source, p->len))
             return true;
     return false;
 }

@@ -7,13 +7,16 @@
 #include "proto/base/file_read.h"
 #include "proto/canon.h"
 
-int policy_read_snapshot(const struct cli *cli, const char *path, char **ret, size_t *ret_len,
-                         struct err *err)
+int policy_read_snapshot(const struct cli *cli, const char *path, const char *policy, char **ret,
+                         size_t *ret_len, struct err *err)
 {
     _cleanup_json_ json_t *snapshot = NULL;
+    bool is_name = policy != NULL && policy[strspn(policy, POLICY_NAME_CHARS)] == '\0';
+    _cleanup_(freep) char *route =
+        is_name ? xasprintf("/v1/snapshot?policy=%s", policy) : xstrdup("/v1/snapshot");
     if (path != NULL)
         return file_read_text(path, SNAPSHOT_MAX, ret, ret_len, err);
-    if (cli_call(cli, "/v1/snapshot", NULL, &snapshot, err) < 0)
+    if (cli_call(cli, route, NULL, &snapshot, err) < 0)
         return err_wrap(err, "without --snapshot, the running cluster is needed");
     return canon_dump(snapshot, ret, ret_len, err);
 }

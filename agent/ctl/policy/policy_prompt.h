@@ -9,8 +9,9 @@
 int policy_prompt_run(const struct plan_args *a, const char *snapshot, size_t len,
                       const char *const *expressions);
 
-/* Reads a snapshot from the file, or from the running cluster if path is NULL. */
-int policy_read_snapshot(const struct cli *cli, const char *path, char **ret, size_t *ret_len,
-                         struct err *err);
+/* Reads the snapshot from a file. If path is NULL, gets the snapshot that the leader gives to the
+ * named policy; for a file or NULL, that is the one which it gives to a new policy. */
+int policy_read_snapshot(const struct cli *cli, const char *path, const char *policy, char **ret,
+                         size_t *ret_len, struct err *err);
 
 #endif

@@ -3,12 +3,8 @@
 #include <stdio.h>
 
 #include "agent/ctl/common/saving.h"
-#include "agent/ctl/common/shipped.h"
-#include "agent/ctl/policy/policy_held.h"
-#include "agent/ctl/policy/policy_prompt.h"
 #include "agent/ctl/policy/settling_days.h"
 #include "agent/ctl/show/text.h"
-#include "planner/core/model/settings.h"
 #include "planner/trace/unrest.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
@@ -17,66 +13,35 @@
 #define SAMPLES_PER_HOUR 6 /* several in each cooldown, and at least one in a VM's history */
 #define HOUR_MS ((msec)3600000)
 #define FURTHER_PERIODS_MAX 3
-
-/* ---- the active policies, as [{"name", "source"}] ---- */
-
-static void add_source(json_t *list, const char *name, const char *source, size_t len)
-{
-    json_array_append_new(list, json_pack("{s:s, s:s%}", "name", name, "source", source, len));
-}
-
-static int add_from_cluster(const struct cli *cli, const char *name, json_t *list, struct err *err)
-{
-    _cleanup_json_ json_t *record = NULL;
-    size_t len;
-    if (cli_http_get_json(cli, &record, err, "/v1/policies/%s", name) < 0)
-        return -(int)err->code;
-    const char *digest = text_or(record, "run.digest", text_of(record, "active.digest"));
-    _cleanup_(freep) char *source = policy_held(record, digest, &len);
-    if (source == NULL)
-        return err_set(err, ERR_NOT_FOUND, "policy %s changed during the request; try again", name);
-    add_source(list, name, source, len);
-    return 0;
-}
-
-static int list_from_cluster(const struct cli *cli, json_t *list, struct err *err)
-{
-    _cleanup_json_ json_t *doc = NULL;
-    if (cli_call(cli, "/v1/policies", NULL, &doc, err) < 0)
-        return -(int)err->code;
-    JSON_EACH (p, json_at(doc, "policies")) {
-        bool is_on = text_at(p, "active.digest") != NULL && text_at(p, "switched.person") == NULL;
-        if (is_on && add_from_cluster(cli, text_of(p, "name"), list, err) < 0)
-            return -(int)err->code;
-    }
-    return 0;
-}
-
-/* A snapshot has the sources of the policies that bind others, and only the names of the rest. */
-static int list_from_snapshot(const json_t *snapshot, json_t *list, struct err *err)
-{
-    json_array_extend(list, json_at(snapshot, "guards"));
-    JSON_EACH (p, json_at(snapshot, "decision_state.active")) {
-        _cleanup_(freep) char *source = NULL;
-        const char *name = text_of(p, "name");
-        size_t len;
-        const char *shipped = shipped_policy(name, &len);
-        if (shipped == NULL || json_find_object_by_string(list, "name", name) != NULL)
-            continue;
-        const json_t *params = json_at(p, "params");
-        if (json_object_size(params) > 0 &&
-            settings_write(shipped, len, params, &source, &len, err) < 0)
-            return err_wrap(err, "policy %s", name);
-        add_source(list, name, source != NULL ? source : shipped, len);
-    }
-    return 0;
-}
+#define WISHES_SHOWN 8 /* of one policy; the JSON output has all */
 
 /* ---- the report ---- */
 
 static bool is_operand(const struct backtest *b, const struct backtest_policy *p)
 {
     return ARRAY_CONTAINS(b->o->paths, b->o->n_paths, p->path);
+}
+
+static void report_unmet_wishes(const struct backtest_policy *p, json_t *report)
+{
+    json_t *warnings = json_at(report, "warnings");
+    size_t n = 0;
+    JSON_EACH_MEMBER (subject, wish, p->unmet) {
+        int minutes = (int)json_integer_at_path(wish, "samples") * 60 / SAMPLES_PER_HOUR;
+        const char *text = text_of(wish, "text"), *from = text_of(wish, "from");
+        json_array_append_new(json_at(report, "unmet"),
+                              json_pack("{s:s, s:s, s:s, s:i}", "policy", p->name, "text", text,
+                                        "from", from, "minutes", minutes));
+        if (n++ < WISHES_SHOWN)
+            json_array_append_new(warnings,
+                                  json_sprintf("policy %s is blocked: %s (for %d h %02d min, first "
+                                               "at %s)",
+                                               p->name, text, minutes / 60, minutes % 60, from));
+    }
+    if (n > WISHES_SHOWN)
+        json_array_append_new(warnings, json_sprintf("policy %s has %zu more unmet wishes; to list "
+                                                     "them, add -o json",
+                                                     p->name, n - WISHES_SHOWN));
 }
 
 static void report_policies(const struct backtest *b, const json_t *snapshot, json_t *report)
@@ -87,16 +52,11 @@ static void report_policies(const struct backtest *b, const json_t *snapshot, js
         if (p->last_error[0] != '\0')
             json_array_append_new(is_operand(b, p) ? json_at(report, "errors") : warnings,
                                   json_sprintf("policy %s fails: %s", p->name, p->last_error));
-        if (p->blocked_why != NULL)
-            json_array_append_new(
-                warnings, json_sprintf("policy %s is blocked: %s", p->name, p->blocked_why));
-        if (p->vm_power_refusal != NULL && p->blocked_why == NULL)
-            json_array_append_new(warnings, json_sprintf("policy %s cannot stop or start a VM: %s",
-                                                         p->name, p->vm_power_refusal));
+        report_unmet_wishes(p, report);
         if (!is_operand(b, p) || p->last_body == NULL)
             continue;
         json_array_extend(warnings, p->last_hints);
-        if (p->blocked_why == NULL)
+        if (json_object_size(p->unmet) == 0)
             json_array_append_new(json_at(report, "notes"),
                                   json_sprintf("Last evaluation of %s: %s", p->name,
                                                text_of(p->last_body, "reason")));
@@ -191,9 +151,8 @@ static int report_lost_saving(const struct backtest *b, struct replay *r, json_t
 /* ---- the periods ---- */
 
 struct settling {
-    const struct cli *cli;
     const struct settling_request *request;
-    json_t *snapshot, *active, *effects;
+    json_t *snapshot, *effects;
     json_t *idle;    /* warnings about what has had no effect so far */
     msec next;       /* when a policy does something that no period has shown; 0: never */
     char policy[64]; /* that policy */
@@ -202,7 +161,6 @@ struct settling {
 static void settling_done(struct settling *s)
 {
     json_decref(s->snapshot);
-    json_decref(s->active);
     json_decref(s->effects);
     json_decref(s->idle);
 }
@@ -214,10 +172,10 @@ static int make_report(const struct backtest *b, const struct trace *t, struct r
     replay_standbys(r, &n_standbys);
     json_t *conflicts = unrest_find(r);
     _cleanup_json_ json_t *report =
-        json_pack("{s:i, s:I, s:I, s:i, s:o, s:[], s:[], s:[], s:[], s:[]}", "standbys", n_standbys,
-                  "shutdowns", (json_int_t)replay_totals(r)->shutdowns, "starts",
+        json_pack("{s:i, s:I, s:I, s:i, s:o, s:[], s:[], s:[], s:[], s:[], s:[]}", "standbys",
+                  n_standbys, "shutdowns", (json_int_t)replay_totals(r)->shutdowns, "starts",
                   (json_int_t)replay_totals(r)->starts, "hours", hours, "conflicts", conflicts,
-                  "policies", "errors", "warnings", "notes", "moves");
+                  "policies", "errors", "warnings", "notes", "moves", "unmet");
     report_policies(b, t->base, report);
     report_moves(t, r, json_at(report, "moves"));
     for (int i = 0; i < b->n_policies && json_array_size(conflicts) == 0; i++)
@@ -256,13 +214,16 @@ static int simulate(struct settling *s, msec from, bool searches, json_t **ret, 
 {
     _cleanup_(freep) char *text = NULL;
     struct backtest_options options = *s->request->policies;
-    options.active = s->active;
+    options.runs_active = true;
     _cleanup_(backtest_done) struct backtest b = {.o = &options, .effects = s->effects};
     _cleanup_(trace_freep) struct trace *t = NULL;
     _cleanup_(replay_freep) struct replay *r = NULL;
     int hours = s->request->hours;
     size_t len;
     json_object_set_new(s->snapshot, "taken_at", json_string(TIME_TEXT(from)));
+    /* The history then ends at the new time, too. */
+    json_object_del(json_at(s->snapshot, "history"), "until");
+    json_object_del(json_at(s->snapshot, "history.day"), "until");
     if (canon_dump(s->snapshot, &text, &len, err) < 0 ||
         trace_constant(text, len, hours * SAMPLES_PER_HOUR, HOUR_MS / SAMPLES_PER_HOUR, &t, err) <
             0)
@@ -289,6 +250,7 @@ static void add_period(json_t *report, const json_t *period, msec from, msec off
     for (size_t i = 0; i < ARRAY_SIZE(counts); i++)
         json_integer_set(json_at(report, counts[i]), json_integer_at_path(report, counts[i]) +
                                                          json_integer_at_path(period, counts[i]));
+    json_array_extend(json_at(report, "unmet"), json_at(period, "unmet"));
     JSON_EACH (text, json_at(period, "conflicts"))
         json_array_append_new(
             json_at(report, "conflicts"),
@@ -300,35 +262,14 @@ static void add_period(json_t *report, const json_t *period, msec from, msec off
     }
 }
 
-static int read_cluster(struct settling *s, msec *ret_taken_at, struct err *err)
+int settling_run(const struct settling_request *request, json_t **ret, struct err *err)
 {
-    _cleanup_(freep) char *text = NULL;
-    _cleanup_(model_freep) struct model *m = NULL;
-    size_t len;
-    if (policy_read_snapshot(s->cli, s->request->snapshot, &text, &len, err) < 0 ||
-        model_parse(text, len, &m, err) < 0 ||
-        canon_parse(text, len, "snapshot", &s->snapshot, err) < 0)
-        return -(int)err->code;
-    *ret_taken_at = m->taken_at;
-    if (s->request->snapshot != NULL)
-        return list_from_snapshot(s->snapshot, s->active, err);
-    return list_from_cluster(s->cli, s->active, err);
-}
-
-int settling_run(const struct cli *cli, const struct settling_request *request, json_t **ret,
-                 struct err *err)
-{
-    _cleanup_(settling_done) struct settling s = {.cli = cli,
-                                                  .request = request,
-                                                  .active = json_array(),
+    _cleanup_(settling_done) struct settling s = {.request = request,
+                                                  .snapshot = json_incref(request->snapshot),
                                                   .effects = json_object(),
                                                   .idle = json_array()};
     _cleanup_json_ json_t *report = NULL;
-    msec first = 0;
-    if (read_cluster(&s, &first, err) < 0)
-        return -(int)err->code;
-    if (request->has_at)
-        first = request->at;
+    msec first = request->has_at ? request->at : time_at(request->snapshot, "taken_at");
     if (simulate(&s, first, !request->has_at, &report, err) < 0)
         return -(int)err->code;
     json_object_set_new(report, "from", json_string(TIME_TEXT(first)));

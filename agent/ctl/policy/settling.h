@@ -9,7 +9,7 @@
 
 struct settling_request {
     const struct backtest_options *policies;
-    const char *snapshot; /* a file; NULL: the running cluster */
+    json_t *snapshot; /* a valid one; its times are changed */
     int hours;
     bool has_at; /* if false, the snapshot's time is followed by the days on which a policy acts */
     msec at;
@@ -17,9 +17,9 @@ struct settling_request {
 
 /* *ret is {"settles", "from", "hours", "further_periods": [{"from", "policy"}], "policies": [NAME],
  * "conflicts": [TEXT], "errors": [TEXT], "warnings": [TEXT], "notes": [TEXT], "standbys",
- * "shutdowns", "starts", "moves": [{"minute", "policy", "vm", "from", "to"}]}. */
-int settling_run(const struct cli *cli, const struct settling_request *request, json_t **ret,
-                 struct err *err);
+ * "shutdowns", "starts", "moves": [{"minute", "policy", "vm", "from", "to"}], "unmet": [{"policy",
+ * "text", "from", "minutes"}]}. */
+int settling_run(const struct settling_request *request, json_t **ret, struct err *err);
 
 void settling_print(const json_t *report);
 

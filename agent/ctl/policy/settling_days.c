@@ -41,8 +41,7 @@ static bool is_idle(const struct backtest *b, const struct backtest_policy *p,
 /* A shipped policy that has nothing to do on this cluster is no news. */
 static bool is_shipped(const struct backtest_policy *p)
 {
-    size_t len;
-    return shipped_policy(p->name, &len) != NULL && !shipped_differs(p->name, p->source, p->len);
+    return shipped_is_unchanged(p->name, p->source, p->len);
 }
 
 static bool reads_time(const struct backtest_policy *p)

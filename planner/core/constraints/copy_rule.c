@@ -124,6 +124,11 @@ static void recommend(const struct planner_problem *p, const struct model_vm *vm
         fit_relax(ret, ret->code, ret->unit, ret->amount, ret->subject, "change the VM's tag (%s)",
                   SHELL("skein vm tag %s " STORAGE_LOCAL_KEY "=%s",
                         shell_choose_vm_name_or_uuid(vm->name, vm->uuid), value));
+    else if (job.asks_to_copy && !drain_suffices) /* "always" would let every policy copy */
+        fit_relax(ret, ret->code, ret->unit, ret->amount, ret->subject,
+                  "exempt the VM from " STORAGE_LOCAL_KEY ", which overrules copy_storage (%s)",
+                  SHELL("skein vm tag %s " STORAGE_LOCAL_KEY "=always",
+                        shell_choose_vm_name_or_uuid(vm->name, vm->uuid)));
     else
         fit_relax(ret, ret->code, ret->unit, ret->amount, ret->subject, "allow copying disks (%s)",
                   drain_suffices ? STORAGE_COMMAND_DRAIN : STORAGE_COMMAND_ALWAYS);

@@ -7,6 +7,7 @@
 #include "planner/core/constraints/copy_rule.h"
 #include "planner/core/constraints/destinations.h"
 #include "planner/core/constraints/drawbacks.h"
+#include "planner/core/constraints/kept_room.h"
 #include "planner/core/constraints/lower.h"
 #include "planner/core/constraints/physical_memory.h"
 #include "proto/base/util.h"
@@ -44,6 +45,7 @@ static enum fit_code explain_room(struct lower *l, const struct state *s, int vm
         c = fit_refuse(ret, FIT_MEMORY,
                        "%s needs %" PRId64 " MiB, %s has %" PRId64 " MiB left for VMs", who, need,
                        name, MAX(room, 0));
+        kept_room_explain(l->p, host, ret);
         return fit_relax(ret, c, "memory_mib", lack, NULL, "free %" PRId64 " MiB on %s", lack,
                          name);
     case LOWER_RESIDENT:
@@ -51,6 +53,7 @@ static enum fit_code explain_room(struct lower *l, const struct state *s, int vm
     case LOWER_VCPUS:
         c = fit_refuse(ret, FIT_VCPUS, "%s needs %" PRId64 " vCPUs, %s has %" PRId64 " left", who,
                        need, name, MAX(room, 0));
+        kept_room_explain(l->p, host, ret);
         return fit_relax(ret, c, "vcpus", lack, NULL, "free %" PRId64 " vCPUs on %s", lack, name);
     case LOWER_CPU:
         c = fit_refuse(ret, FIT_LOAD,

@@ -17,4 +17,7 @@ bool kept_room_is_for(const struct model *m, int vm);
 /* Returns true if the plan has to leave the room free. */
 bool kept_room_binds(const struct planner_problem *p);
 
+/* Adds the stopped VMs for which the host keeps room to a refusal for lack of memory or vCPUs. */
+void kept_room_explain(const struct planner_problem *p, int host, struct fit_refusal *refusal);
+
 #endif

@@ -227,6 +227,7 @@ struct planner_action {
     int step;
     bool parking;                  /* a stop on the way, to make way for another VM */
     bool over_hold, over_cooldown; /* the class goes over one that forbids the move */
+    bool is_final;                 /* a shutdown that no start is to follow */
     struct migration_choice how;
     bool has_requested_settings; /* a user signed `how`, so the planner may only lower its limits */
     bool has_replaced_settings;  /* the policy's hook chose one connection, which was unsafe */

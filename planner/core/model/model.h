@@ -129,6 +129,7 @@ struct model_host {
     enum host_state state;
     const char *implausible; /* why nothing may enter it, or NULL */
     msec observed_at;        /* wall clock */
+    msec last_failure;       /* wall clock: when it last became unreachable without a plan */
     int64_t incarnation;
     const char *failure_domain; /* path with '/', or NULL: a domain of its own */
     const char *site;           /* or NULL; all hosts without a site count as one site */
@@ -239,6 +240,10 @@ struct model_file {
 /* The sites to which a VM may go. The caller of the planner widens it; a snapshot cannot. */
 enum site_reach { REACH_OWN_SITE, REACH_FAILOVER_SITE, REACH_ANY_SITE };
 
+/* A VM is idle while the mean CPU use of each minute is below this. The timers of an unused guest
+ * need a few hundredths of a core, whatever its number of vCPUs. */
+#define MODEL_IDLE_MILLICORES 100
+
 struct model_vm {
     const char *name, *uuid; /* one of them may be NULL */
     const char *id;          /* the uuid, or where there is none the name: unique, never NULL */
@@ -292,6 +297,7 @@ struct model_vm {
     enum tri postcopy_allowed;
     msec last_move, hold_until; /* wall clock */
     enum tri hold_after_move;   /* TRI_YES: only a manual migration causes the hold */
+    msec idle_since;            /* wall clock; see MODEL_IDLE_MILLICORES */
     const char *stopped_by;     /* the policy that shut it down, or NULL */
     const char *runs_despite;   /* the policies against which a user has started it, or NULL */
     msec runs_until;            /* wall clock; from skein vm start --for */

@@ -460,7 +460,7 @@ static int parse_into(struct model *m, const struct model_source *source,
     struct arena *arena = &m->arena;
     struct parser p = {.c = {.arena = arena, .strings = {.arena = arena}, .err = err}, .m = m};
     p.shared = shared;
-    p.makes_digest = shared == NULL && source->fleet == NULL;
+    p.makes_digest = shared == NULL && source->fleet == NULL && !source->needs_no_digest;
     p.c.drops_warnings = shared != NULL && !shared->is_base; /* it lacks what the rules name */
     if (shared != NULL)
         p.c.strings = shared->strings;

@@ -59,6 +59,7 @@ struct model_source {
     const struct fleet_model *fleet;
     const char *text;
     size_t len;
+    bool needs_no_digest; /* which takes a third of the time of parsing */
 };
 
 /* Like model_parse(). With `shared`, the model has no digest. */

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "planner/core/model/shipped.h"
+
 static bool mentions(const char *source, size_t len, const char *word)
 {
     return memmem(source, len, word, strlen(word)) != NULL;
@@ -29,13 +31,10 @@ bool policy_text_has_api_2(const char *source, size_t len)
     return false;
 }
 
-bool policy_text_is_shared(const char *source, size_t len)
+bool policy_text_reads_day(const char *name, const char *source, size_t len)
 {
-    return mentions(source, len, "guards") || policy_text_has_api_2(source, len);
-}
-
-bool policy_text_reads_day(const char *source, size_t len)
-{
-    return policy_text_has_api_2(source, len) &&
-           (mentions(source, len, "history") || mentions(source, len, "settled"));
+    /* No window of a shipped policy exceeds an hour. */
+    if (!policy_text_has_api_2(source, len) || shipped_is_unchanged(name, source, len))
+        return false;
+    return mentions(source, len, "history") || mentions(source, len, "settled");
 }

@@ -10,11 +10,7 @@
 /* Returns true if the source contains "api = 2". The worker refuses any other way to declare it. */
 bool policy_text_has_api_2(const char *source, size_t len);
 
-/* Returns true if the policy may affect other decisions than its own plans. Snapshots contain the
- * sources of such policies. */
-bool policy_text_is_shared(const char *source, size_t len);
-
 /* Returns true if the policy may read the day of coarse history. */
-bool policy_text_reads_day(const char *source, size_t len);
+bool policy_text_reads_day(const char *name, const char *source, size_t len);
 
 #endif

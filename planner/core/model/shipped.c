@@ -134,6 +134,11 @@ bool shipped_differs(const char *name, const char *source, size_t len)
     return len - skip != shipped_len || memcmp(source + skip, shipped, shipped_len) != 0;
 }
 
+bool shipped_is_unchanged(const char *name, const char *source, size_t len)
+{
+    return shipped_policy(name, &(size_t){0}) != NULL && !shipped_differs(name, source, len);
+}
+
 bool shipped_is_outdated_night_consolidation(const char *name, const char *source, size_t len)
 {
     return strcmp(name, "night_consolidation") == 0 &&

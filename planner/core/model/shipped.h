@@ -28,6 +28,9 @@ const char *shipped_nearest(const char *name);
 /* Is there a shipped policy of this name with another source? Stored parameters are ignored. */
 bool shipped_differs(const char *name, const char *source, size_t len);
 
+/* Is this the source of the shipped policy of this name? Stored parameters are ignored. */
+bool shipped_is_unchanged(const char *name, const char *source, size_t len);
+
 /* Returns true for a night_consolidation older than 0.4.0, which wakes all hosts every morning. */
 bool shipped_is_outdated_night_consolidation(const char *name, const char *source, size_t len);
 

@@ -140,6 +140,8 @@ static void put_vm(json_t *o, const struct model *m, const struct planner_action
     put_files(o, m, a);
     if (a->type == PLAN_MIGRATE && side_effects_ejected_drive(&m->vms[a->vm]) != NULL)
         put(o, "ejects", json_true());
+    if (a->is_final)
+        put(o, "final", json_true());
     if (a->over_hold)
         append(json_put_array(o, "overrides"), json_string("hold"));
     if (a->over_cooldown)
@@ -426,6 +428,7 @@ static int read_action(struct reading *r, const json_t *o, struct plan_action *a
     int rc = get_text(r, o, "type", true, &type);
     if (rc < 0)
         return rc;
+    a->is_final = json_is_true(json_object_get(o, "final"));
     int index = plan_action_type_find(type);
     if (index < 0)
         return err_set(r->err, ERR_INVALID, "%s.type: \"%s\" is not known", r->place, type);

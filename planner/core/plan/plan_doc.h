@@ -47,6 +47,7 @@ struct plan_action {
     const char *from, *to; /* migrate, copy-storage; others: from is where it runs */
     const char *host;      /* standby, wake */
     const char *reason;
+    bool is_final; /* shutdown: the policy does not start the VM again */
     struct migration_choice how;
     struct planner_estimate estimate;
 };

@@ -71,9 +71,10 @@ struct api_power {
     const char *unknown_host, *why; /* may be empty */
 };
 
-/* A call of c:stop() or c:start(). */
+/* A call of c:stop(), c:retire() or c:start(). */
 struct api_vm_power {
     bool starts;
+    bool is_final; /* c:retire() */
     const int *vms;
     size_t n_vms;
     const char *why; /* may be empty */

@@ -190,6 +190,7 @@ int l_request_move(lua_State *L);
 int l_request_standby(lua_State *L);
 int l_request_wake(lua_State *L);
 int l_request_stop(lua_State *L);
+int l_request_retire(lua_State *L);
 int l_request_start(lua_State *L);
 int l_announce(lua_State *L);
 void l_push_memory(struct api *a);
@@ -220,5 +221,13 @@ const struct model_host *api_get_host(const struct api *a, int host);
 
 /* Add the VM to the host's figures (sign +1), or take it away (-1). Never raises. */
 void api_move_figures(const struct api *a, struct figures *f, int vm, int host, int sign);
+
+/* Returns how old a measurement was when the snapshot was taken. An evaluation for another time
+ * thus sees the same measurements as current. */
+static inline msec api_age(const struct api *a, msec measured_at)
+{
+    msec taken_at = a->model->taken_at != QUANTITY_UNKNOWN ? a->model->taken_at : a->now;
+    return MAX(sat_sub(taken_at, measured_at), (msec)0);
+}
 
 #endif

@@ -383,6 +383,7 @@ static void l_new_context(struct api *a, int view)
     l_add_method(a, "standby", l_request_standby);
     l_add_method(a, "wake", l_request_wake);
     l_add_method(a, "stop", l_request_stop);
+    l_add_method(a, "retire", l_request_retire);
     l_add_method(a, "start", l_request_start);
     l_put_text(L, "goal", a->goal);
     l_add_method(a, "history", l_history);

@@ -101,7 +101,7 @@ static void l_begin_series(struct api *a, const json_t *samples, const json_t *e
     l_fill_samples(L, samples);
     lua_pushnumber(L, json_is_number(every) ? MAX(json_number_value(every), 1.0) : 60.0);
     lua_setfield(L, -2, "every");
-    lua_pushnumber(L, (lua_Number)MAX(sat_sub(a->now, until), (msec)0) / 1000);
+    lua_pushnumber(L, (lua_Number)api_age(a, until) / 1000);
     lua_setfield(L, -2, "ended");
     if (a->policy->api < 2)
         return;
@@ -181,7 +181,7 @@ static void l_shift_by_past_moves(struct api *a, int host, const struct figures 
         struct figures with = *measured;
         api_move_figures(a, &with, vm, host, 1);
         l_shift_samples(a->L, sign * (value_of(h, &with, key) - value_of(h, measured, key)),
-                        (double)sat_sub(a->now, a->model->vms[vm].last_move) / 1000);
+                        (double)api_age(a, a->model->vms[vm].last_move) / 1000);
     }
 }
 

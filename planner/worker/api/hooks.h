@@ -54,6 +54,7 @@ struct objective {
     bool *awake;       /* [n_hosts] that stay awake; likewise */
     bool *among;       /* [n_hosts] between which VMs move; likewise */
     bool *stop;        /* [n_vms] to be shut down; likewise */
+    bool *retire;      /* [n_vms] to stay off for good; likewise */
     bool *start;       /* [n_vms] to be started; likewise */
     bool *standby;     /* [n_hosts] to be powered down once they are empty; likewise */
     bool is_emergency; /* the plan responds to a cooling failure */

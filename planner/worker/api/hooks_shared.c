@@ -324,12 +324,11 @@ static void l_take_vms(lua_State *L, int idx, const char *verb, struct api_vm_po
 }
 
 /* (c, vms, why, ...) */
-static int l_request_vm_power(lua_State *L, bool starts)
+static int l_request_vm_power(lua_State *L, const char *verb, struct api_vm_power request)
 {
     struct api *a = api_of(L);
-    const char *verb = starts ? "start" : "stop";
     char why[FIT_TEXT_MAX] = "";
-    struct api_vm_power request = {.starts = starts, .why = why};
+    request.why = why;
     if (a->mover == NULL)
         return luaL_error(L, "c:%s can be called only from the hook plan", verb);
     if (object_of(sandbox_identity(L, 1)).kind != KIND_CONTEXT)
@@ -340,19 +339,24 @@ static int l_request_vm_power(lua_State *L, bool starts)
     l_take_reason(L, a->policy, 3, why);
     l_take_vms(L, 2, verb, &request);
     if (request.n_vms > 0)
-        a->policy->has_had_effect[starts ? POLICY_EFFECT_START : POLICY_EFFECT_STOP] = true;
+        a->policy->has_had_effect[request.starts ? POLICY_EFFECT_START : POLICY_EFFECT_STOP] = true;
     lua_pushboolean(L, a->mover->vm_power(a->mover->ctx, &request));
     return 1;
 }
 
 int l_request_stop(lua_State *L)
 {
-    return l_request_vm_power(L, false);
+    return l_request_vm_power(L, "stop", (struct api_vm_power){0});
+}
+
+int l_request_retire(lua_State *L)
+{
+    return l_request_vm_power(L, "retire", (struct api_vm_power){.is_final = true});
 }
 
 int l_request_start(lua_State *L)
 {
-    return l_request_vm_power(L, true);
+    return l_request_vm_power(L, "start", (struct api_vm_power){.starts = true});
 }
 
 /* (c, vm, time) */

@@ -109,9 +109,19 @@ static void l_push_neighbours(struct api *a, int view, int host)
 
 static void push_age(const struct api *a, msec observed_at)
 {
-    api_push_milli(a->L, observed_at == QUANTITY_UNKNOWN
-                             ? QUANTITY_UNKNOWN
-                             : MAX(sat_sub(a->now, observed_at), (msec)0));
+    api_push_milli(a->L,
+                   observed_at == QUANTITY_UNKNOWN ? QUANTITY_UNKNOWN : api_age(a, observed_at));
+}
+
+/* A VM that is busy now has been idle for 0 seconds. */
+static void push_idle_time(const struct api *a, const struct model_vm *vm)
+{
+    if (vm->state != VM_RUNNING || vm->cpu_used_cores == QUANTITY_UNKNOWN)
+        lua_pushnil(a->L);
+    else if (vm->idle_since == QUANTITY_UNKNOWN)
+        lua_pushinteger(a->L, 0);
+    else
+        lua_pushinteger(a->L, MAX(sat_sub(a->now, vm->idle_since), (msec)0) / 1000);
 }
 
 static bool is_starting(const struct model *m, const struct model_vm *vm)
@@ -138,6 +148,7 @@ static void l_push_version(struct api *a, const char *text)
     X(site, lua_pushstring(a->L, h->site))                                                         \
     X(voter, api_push_tri(a->L, h->voter))                                                         \
     X(age, push_age(a, h->observed_at))                                                            \
+    X(last_failure, api_push_seconds(a->L, h->last_failure))                                       \
     X(qemu, l_push_version(a, h->qemu))                                                            \
     X(libvirt, l_push_version(a, h->libvirt))                                                      \
     X(arch, lua_pushstring(a->L, h->arch))                                                         \
@@ -163,6 +174,7 @@ static void l_push_version(struct api *a, const char *text)
     X(movable, lua_pushboolean(a->L, a->movable[o.index]))                                         \
     X(starting, lua_pushboolean(a->L, is_starting(a->model, vm)))                                  \
     X(stopped_by, lua_pushstring(a->L, vm->stopped_by))                                            \
+    X(idle_for, push_idle_time(a, vm))                                                             \
     X(last_move, api_push_seconds(a->L, vm->last_move))                                            \
     X(moves_24h, api_push_integer(a->L, vm->moves_24h))                                            \
     X(hold_until, api_push_seconds(a->L, vm->hold_until))                                          \
@@ -384,6 +396,7 @@ const char *const api_host_fields[] = {"name",
                                        "site",
                                        "voter",
                                        "age",
+                                       "last_failure",
                                        "cpu",
                                        "mem",
                                        "temp",
@@ -406,22 +419,39 @@ const char *const api_host_fields[] = {"name",
                                        "external",
                                        "thermal",
                                        HOST_METRICS(NAME_METRIC) NULL};
-const char *const api_vm_fields[] = {"name",       "uuid",
-                                     "host",       "state",
-                                     "owner",      "priority",
-                                     "tags",       "persistent",
-                                     "autostart",  "vcpus",
-                                     "cpu",        "mem",
-                                     "heat",       "external",
-                                     "storage",    "networks",
-                                     "local_disk", "machine",
-                                     "cpu_model",  "devices",
-                                     "blockers",   "movable",
-                                     "last_move",  "moves_24h",
-                                     "hold_until", "postcopy_allowed",
-                                     "starting",   "stopped_by",
-                                     "history",    "destinations",
-                                     "seconds_to", VM_METRICS(NAME_METRIC) NULL};
+const char *const api_vm_fields[] = {"name",
+                                     "uuid",
+                                     "host",
+                                     "state",
+                                     "owner",
+                                     "priority",
+                                     "tags",
+                                     "persistent",
+                                     "autostart",
+                                     "vcpus",
+                                     "cpu",
+                                     "mem",
+                                     "heat",
+                                     "external",
+                                     "storage",
+                                     "networks",
+                                     "local_disk",
+                                     "machine",
+                                     "cpu_model",
+                                     "devices",
+                                     "blockers",
+                                     "movable",
+                                     "last_move",
+                                     "moves_24h",
+                                     "hold_until",
+                                     "postcopy_allowed",
+                                     "starting",
+                                     "stopped_by",
+                                     "history",
+                                     "destinations",
+                                     "seconds_to",
+                                     "idle_for",
+                                     VM_METRICS(NAME_METRIC) NULL};
 const char *const api_context_fields[] = {"now",         "taken_at",
                                           "cluster",     "seed",
                                           "params",      "hosts",
@@ -439,7 +469,8 @@ const char *const api_context_fields[] = {"now",         "taken_at",
                                           "standby",     "wake",
                                           "stop",        "start",
                                           "during",      "next_window",
-                                          "announce",    NULL};
+                                          "announce",    "retire",
+                                          NULL};
 
 static const char *const *const class_fields[] = {NULL, api_host_fields, api_vm_fields,
                                                   api_context_fields};

@@ -250,11 +250,11 @@ json_t *policy_manifest(struct policy *p)
     for (int i = 0; i < HOOK_COUNT; i++)
         if (p->has[i])
             json_array_append_new(names, json_string(policy_hook_name((enum policy_hook)i)));
-    return json_pack("{s:s, s:i, s:s, s:s, s:s, s:o, s:o, s:I, s:I, s:o, s:I, s:I}", "name",
+    return json_pack("{s:s, s:i, s:s, s:s, s:s, s:o, s:b, s:o, s:I, s:I, s:o, s:I, s:I}", "name",
                      p->name, "api", p->api, "class", p->class, "goal", planner_mode_name(p->goal),
-                     "digest", p->digest, "hooks", names, "params", ask_params(p, l_list_params),
-                     "agreement", (json_int_t)p->agreement, "hold_ms", (json_int_t)p->hold_ms,
-                     "min_gain", canon_milli(p->min_gain), "moves_per_hour",
+                     "digest", p->digest, "hooks", names, "guards", p->shares_rules, "params",
+                     ask_params(p, l_list_params), "agreement", (json_int_t)p->agreement, "hold_ms",
+                     (json_int_t)p->hold_ms, "min_gain", canon_milli(p->min_gain), "moves_per_hour",
                      (json_int_t)p->moves_per_hour, "cooldown_ms", (json_int_t)p->cooldown_ms);
 }
 

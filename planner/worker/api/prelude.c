@@ -239,6 +239,7 @@ static int l_log(lua_State *L)
         size_t n = line_length(s + at, len - at);
         char *clean = sandbox_clean_text(s + at, n);
         json_array_append_new(p->log, json_string(clean));
+        sandbox_show_output(p->sb, clean);
         free(clean);
         at += n;
         if (at == len)

@@ -166,3 +166,8 @@ const char *tzdata_version_used(void)
 {
     return db.is_used ? db.version : NULL;
 }
+
+void tzdata_forget_use(void)
+{
+    db.is_used = false;
+}

@@ -27,5 +27,7 @@ const struct tz_zone *tzdata_find(const char *name);
 
 /* The database's version, such as "2026c", or NULL if tzdata_find() has not returned a zone. */
 const char *tzdata_version_used(void);
+/* Call this between two evaluations in one process. */
+void tzdata_forget_use(void);
 
 #endif

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "planner/core/model/shipped.h"
 #include "proto/base/format.h"
 #include "proto/canon.h"
 
@@ -123,7 +124,7 @@ void effects_find_idle_hooks(const struct evaluation *e, json_t *warnings)
     else if (p->guards && !p->has[HOOK_FILTER] && !p->has[HOOK_RULES] && o->n_plus <= 0)
         effects_say(warnings, "%s: guards = true has no effect without filter or rules", p->file);
     bool requests = mentions(e, ":move") || mentions(e, ":standby") || mentions(e, ":wake") ||
-                    mentions(e, ":stop") || mentions(e, ":start");
+                    mentions(e, ":stop") || mentions(e, ":start") || mentions(e, ":retire");
     if (p->has[HOOK_PLAN] && !requests && !mentions(e, "memory") && !mentions(e, "print"))
         effects_say(warnings,
                     "%s:%d: plan never calls c:move, c:standby, c:wake, c:stop or c:start, so it "
@@ -190,6 +191,9 @@ void effects_find_unmatched(const struct evaluation *e, json_t *hints)
     if (p->n_scope > 0 && n_in_scope == 0)
         effects_say(hints, "%s: no VM has the tags of the policy's scope", p->file);
     if (p->api < 2)
+        return;
+    /* The tags that such a policy reads are optional. */
+    if (p->has[HOOK_TRIGGER] && shipped_is_unchanged(p->name, e->req->policy, e->req->policy_len))
         return;
     _cleanup_json_ json_t *seen = json_object();
     effects_visit_tokens(p, check_name, &(struct unmatched){e->model, hints, seen});

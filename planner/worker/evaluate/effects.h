@@ -15,6 +15,9 @@ void effects_find_pitfalls(const struct policy *p, json_t *warnings);
 /* Finds undefined names, missing results and contradictory conditions (slips.c). */
 void effects_find_slips(const struct policy *p, json_t *warnings);
 
+/* Fails if the source or a parameter names an unknown time zone (time_zones.c). */
+int effects_check_time_zones(const struct policy *p, const json_t *manifest, struct err *err);
+
 /* Finds the tags, external values, scope and limits that match nothing in this snapshot. */
 void effects_find_unmatched(const struct evaluation *e, json_t *hints);
 

@@ -11,6 +11,7 @@
 #include "planner/worker/evaluate/guard.h"
 #include "planner/worker/evaluate/kept_awake.h"
 #include "planner/worker/evaluate/overruled.h"
+#include "planner/worker/evaluate/stopping_vms.h"
 #include "planner/worker/evaluate/thermal.h"
 #include "planner/worker/evaluate/vm_power.h"
 #include "planner/worker/evaluate/wishes.h"
@@ -30,6 +31,7 @@ void evaluation_done(struct evaluation *e)
     json_decref(e->memory);
     json_decref(e->guard_errors);
     json_decref(e->kept_awake);
+    json_decref(e->unmet);
     guards_free(e->guards);
     policy_api_free(e->api);
     policy_done(&e->policy);
@@ -129,6 +131,8 @@ int evaluation_load(struct evaluation *e, struct err *err)
                          e->settings, err);
     if (rc == 0 && strcmp(e->policy.class, "thermal") == 0)
         evaluation_drop_holds_after_moves(e->model);
+    if (rc == 0 && strcmp(e->policy.class, "optimise") == 0)
+        stopping_vms_keep(e->model);
     if (rc == 0)
         apply_power_settings(e);
     if (rc == 0)

@@ -41,6 +41,7 @@ struct evaluation {
     struct wishes *wishes;        /* only for a policy without a trigger */
     json_t *memory;               /* c.memory after the evaluation, or NULL */
     json_t *kept_awake;           /* {host: {"policy", "reason"}}, or NULL; see kept_awake.h */
+    json_t *unmet;                /* {subject: text}, or NULL; see unmet.h */
     json_t *settings;             /* [{name, params}] */
     msec now;
     uint64_t seed;

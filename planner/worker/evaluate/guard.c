@@ -1,5 +1,6 @@
 #include "planner/worker/evaluate/guard.h"
 
+#include "planner/core/model/policy_traits.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
@@ -88,7 +89,7 @@ void guards_load(struct evaluation *e)
         const json_t *source = json_object_get(o, "source");
         if (name == NULL || !json_is_string(source) || strcmp(name, e->policy.name) == 0)
             continue;
-        if (strstr(json_string_value(source), "guards") == NULL)
+        if (!policy_traits_from_json(o).guards)
             continue;
         if (!optimises && strstr(json_string_value(source), "rules") == NULL)
             continue;

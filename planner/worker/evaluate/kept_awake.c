@@ -1,7 +1,7 @@
 #include "planner/worker/evaluate/kept_awake.h"
 
 #include "planner/core/constraints/sleeping_reserve.h"
-#include "planner/core/model/policy_text.h"
+#include "planner/core/model/policy_traits.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/power.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
@@ -46,8 +46,7 @@ static bool note_wake(void *ctx, const struct api_power *request)
 /* A policy that fails keeps no host awake. Its own evaluation reports the failure. */
 static void ask_policy(struct evaluation *e, struct model *shown, const struct worker_request *req)
 {
-    if (memmem(req->policy, req->policy_len, "wake", strlen("wake")) == NULL ||
-        !policy_text_has_api_2(req->policy, req->policy_len))
+    if (memmem(req->policy, req->policy_len, "wake", strlen("wake")) == NULL)
         return;
     _cleanup_(evaluation_done) struct evaluation other = {.req = req, .model = shown};
     if (evaluation_load(&other, &(struct err){0}) < 0 || !hooks_are_scheduled(&other.hooks))
@@ -67,7 +66,9 @@ static void ask_policies(struct evaluation *e, struct model *shown)
         req.policy = text_of(item, "source");
         req.policy_len = strlen(req.policy);
         req.params = NULL;
-        if (!text_is(req.policy_name, e->policy.name) && text_at(item, "failure") == NULL)
+        if (text_is(req.policy_name, e->policy.name) || text_at(item, "failure") != NULL)
+            continue;
+        if (policy_traits_from_json(item).has_plan)
             ask_policy(e, shown, &req);
     }
     if (e->policy.has[HOOK_PLAN])

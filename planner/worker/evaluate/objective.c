@@ -19,7 +19,7 @@ void evaluation_objective_done(struct evaluation *e)
     void *const owned[] = {e->vm_load,  e->host_room, e->host_relief, e->host_gain, e->vm_cost,
                            e->vm_order, e->vm_tier,   e->host_tier,   e->excluded,  o->awake,
                            o->wake,     o->among,     o->urgent,      o->cpu_cost,  o->memory_cost,
-                           o->stop,     o->start,     o->standby};
+                           o->stop,     o->start,     o->standby,     o->retire};
     for (size_t i = 0; i < ARRAY_SIZE(owned); i++)
         free(owned[i]);
     for (int i = 0; i < e->n_limits; i++)

@@ -16,8 +16,7 @@ struct scan {
     const struct policy *policy;
     json_t *warnings;
     const char *file;
-    int selector_depth; /* of braces within where{ ... } */
-    json_t *scanners;   /* {name: true} of the functions so far that read c.hosts or c.vms */
+    json_t *scanners; /* {name: true} of the functions so far that read c.hosts or c.vms */
 };
 
 static void warn(const struct scan *s, const struct token *t, const char *text)
@@ -81,9 +80,6 @@ static void check_comparison(const struct scan *s, const struct token *t)
             warn(s, t,
                  "tags are ordered as text, so \"10\" is less than \"9\"; use tonumber() or "
                  "version()");
-    } else if (is_version && orders && s->policy->api < 2) {
-        warn(s, t,
-             "with api = 1, versions are ordered as text, so 10.0 is less than 9.2; use api = 2");
     } else if (is_version && equates && is_text && s->policy->api >= 2) {
         warn(s, t, "a version never equals a text; compare it with version(\"9.2.0\")");
     } else if (token_is(t, "host") && token_is(t - 2, "vm") &&
@@ -96,36 +92,6 @@ static void check_comparison(const struct scan *s, const struct token *t)
     } else if (token_is(t, "weekday") && equates && !IS_CODE(t - 2, "params", "external")) {
         check_weekday(s, t + 2);
     }
-}
-
-static void check_api_1_selector(struct scan *s, const struct token *t)
-{
-    const struct token *method = token_is(t - 1, "(") ? t - 2 : t - 1;
-    bool is_argument = token_is(method - 1, ":");
-    if (token_is(t, "{") &&
-        (s->selector_depth > 0 || (is_argument && AMONG(method, "where", "any", "all"))))
-        s->selector_depth++;
-    else if (token_is(t, "}") && s->selector_depth > 0)
-        s->selector_depth--;
-    if (s->selector_depth == 1 && token_is(t, "host") && token_is(t + 1, "=") &&
-        t[2].kind == TOKEN_TEXT)
-        warn(s, t,
-             "with api = 1, a host never matches a name; write host = { name = ... }, or use api = "
-             "2");
-    if (s->selector_depth > 0 && token_is(t, "tags") && token_is(t + 2, "{"))
-        for (const struct token *at = t + 3; at->kind != TOKEN_END && !token_is(at, "}"); at++)
-            if (token_is(at - 1, "=") && is_number_or_boolean(at))
-                warn(s, at,
-                     "with api = 1, a tag matches only text; put the value in quotes, or use api = "
-                     "2");
-    if (is_argument && AMONG(method, "max", "min", "sort_by") && t->kind == TOKEN_TEXT &&
-        AMONG(t, "qemu", "libvirt", "-qemu", "-libvirt"))
-        warn(s, t,
-             "with api = 1, versions are ordered as text, so 10.0 is less than 9.2; use api = 2");
-    if (is_argument && AMONG(method, "count", "first") && !IS_CODE(t, "(", ")"))
-        warn(s, t,
-             "with api = 1, count and first ignore their argument; call where first, or use api = "
-             "2");
 }
 
 /* ---- history("series"):method(..., "window") ---- */
@@ -302,8 +268,6 @@ static void check_token(void *ctx, const char *file, const struct token *t)
     s->file = file;
     if (t->kind == TOKEN_NAME && token_is(t - 1, "."))
         check_comparison(s, t);
-    if (s->policy->api < 2)
-        check_api_1_selector(s, t);
     if (t->kind == TOKEN_TEXT && token_is(t - 2, "history") && token_is(t - 3, ":"))
         check_history(s, t);
     if (token_is(t, "function"))
@@ -314,5 +278,10 @@ void effects_find_pitfalls(const struct policy *p, json_t *warnings)
 {
     _cleanup_json_ json_t *scanners = json_object();
     struct scan scan = {.policy = p, .warnings = warnings, .scanners = scanners};
+    if (p->api < 2)
+        effects_say(warnings,
+                    "%s: api 1 keeps working, but the manual describes api 2; for the differences, "
+                    "see \"Policies for api 1\" in the hook reference",
+                    p->file);
     effects_visit_tokens(p, check_token, &scan);
 }

@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 #include "planner/core/constraints/lower.h"
-#include "planner/core/model/policy_text.h"
+#include "planner/core/model/policy_traits.h"
 #include "planner/core/model/shipped.h"
 #include "planner/core/place.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
@@ -186,12 +186,14 @@ static int consult_all(struct consultation *c, const json_t *list, bool guards, 
         size_t len = source != NULL ? strlen(source) : 0;
         if (name != NULL && source == NULL)
             source = shipped_policy(name, &len);
-        if (name == NULL || source == NULL ||
-            (memmem(source, len, "guards", strlen("guards")) != NULL) != guards)
+        if (name == NULL || source == NULL)
             continue;
-        if (memmem(source, len, "trigger", strlen("trigger")) == NULL &&
-            policy_text_has_api_2(source, len))
-            continue; /* it has only the hooks in c->shared */
+        const struct policy_traits traits = json_at(item, "hooks") != NULL
+                                                ? policy_traits_from_json(item)
+                                                : policy_traits_from_source(source, len);
+        /* A policy without a trigger has only the hooks in c->shared. */
+        if (traits.guards != guards || !traits.has_trigger)
+            continue;
         struct consulted *p = &c->policies[c->n_policies++];
         p->name = name;
         p->file = xasprintf("%.48s.lua", name);
@@ -284,10 +286,8 @@ static bool judges_hosts(const struct evaluation *e)
  * the sources of migrations, which hardly affects how they judge a destination. */
 static bool needs_cluster(const struct consulted *p)
 {
-    size_t len;
     if (p->e.api == NULL || !judges_hosts(&p->e) ||
-        (shipped_policy(p->name, &len) != NULL &&
-         !shipped_differs(p->name, p->req.policy, p->req.policy_len)))
+        shipped_is_unchanged(p->name, p->req.policy, p->req.policy_len))
         return false;
     unsigned reads = api_cluster_reads(p->e.api);
     return reads > p->e.trigger_reads || (reads > 0 && placement_hooks_keep_state(&p->e.policy));

@@ -3,6 +3,7 @@
 #include "planner/core/standby_bound.h"
 #include "planner/core/wake.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
+#include "planner/worker/evaluate/unmet.h"
 #include "proto/json_read.h"
 
 /* ---- collecting ---- */
@@ -52,8 +53,6 @@ static bool add_host(struct wishes *w, int host, const struct api_power *request
     struct evaluation *e = w->e;
     const struct model_host *h = &e->model->hosts[host];
     const char *verb = request->wakes ? "wake" : "enter standby";
-    if (h->state == (request->wakes ? HOST_UP : HOST_STANDBY))
-        return false;
     const json_t *kept = json_object_get(e->kept_awake, h->name);
     if (kept != NULL && !request->wakes) {
         sandbox_text(w->remark, sizeof w->remark,
@@ -78,13 +77,27 @@ static bool add_host(struct wishes *w, int host, const struct api_power *request
 bool power_wishes_add(void *wishes, const struct api_power *request)
 {
     struct wishes *w = wishes;
+    const struct model *m = w->e->model;
     bool is_accepted = false;
-    if (request->unknown_host[0] != '\0')
+    if (request->unknown_host[0] != '\0') {
         sandbox_text(w->remark, sizeof w->remark, "there is no host named \"%s\"",
                      request->unknown_host);
-    for (int h = 0; h < w->e->model->n_hosts; h++)
-        if (request->hosts[h])
-            is_accepted |= add_host(w, h, request);
+        unmet_add(w->e, request->unknown_host, "%s", w->remark);
+    }
+    /* Some hosts always stay on, so a wish for all of them means as many as possible. */
+    bool wants_any = !request->wakes && !ARRAY_CONTAINS(request->hosts, m->n_hosts, false);
+    if (wants_any && FIND_BY_VALUE(m->hosts, m->n_hosts, state, HOST_STANDBY) != NULL)
+        w->has_enough_standby = true;
+    for (int h = 0; h < m->n_hosts; h++) {
+        if (!request->hosts[h] || m->hosts[h].state == (request->wakes ? HOST_UP : HOST_STANDBY))
+            continue;
+        if (add_host(w, h, request))
+            is_accepted = true;
+        else if (!wants_any && (!request->wakes || m->hosts[h].state == HOST_STANDBY))
+            unmet_add(w->e, m->hosts[h].name, "%s", w->remark);
+    }
+    if (wants_any && !is_accepted && !w->has_enough_standby)
+        unmet_add(w->e, "c:standby", "no host can enter standby; for example, %s", w->remark);
     return is_accepted;
 }
 

@@ -1,5 +1,6 @@
 /* repairs.c - finds the VMs that a policy's own allow, limits and prefer want elsewhere. */
 #include "planner/core/model/traits.h"
+#include "planner/worker/evaluate/unmet.h"
 #include "planner/worker/evaluate/wishes.h"
 #include "planner/worker/shared/shared.h"
 #include "proto/base/clock.h"
@@ -114,6 +115,7 @@ static void relieve_sum(struct wishes *w, struct tally *t, struct contributor *l
     tally_describe_excess(t, list->vm, why);
     if (!ARRAY_CONTAINS(outside, m->n_hosts, true)) {
         sandbox_text(w->remark, sizeof w->remark, "%s; no migration can change that", why);
+        unmet_add(w->e, t->limit.name, "%s", w->remark);
         return;
     }
     w->has_misplaced_vms = true;
@@ -298,9 +300,11 @@ static void add_preferences(struct wishes *w)
         w->is_out_of_time = clock_mono() >= deadline;
     }
     forget_ratings(&known);
-    if (known.sleeper[0] != '\0')
-        sandbox_text(w->remark, sizeof w->remark, "%s%s%s", known.sleeper,
-                     w->remark[0] != '\0' ? "; " : "", w->remark);
+    if (known.sleeper[0] == '\0')
+        return;
+    unmet_add(w->e, "prefer", "%s", known.sleeper);
+    sandbox_text(w->remark, sizeof w->remark, "%s%s%s", known.sleeper,
+                 w->remark[0] != '\0' ? "; " : "", w->remark);
 }
 
 void wishes_add_repairs(struct wishes *w)

@@ -36,15 +36,20 @@ enum worker_task {
 };
 
 struct fork_server;
+struct model;
 
 /* The stem and the snapshot are borrowed until worker_finish(), the rest for worker_start(). */
 struct worker_request {
     struct fork_server
         *stem; /* to be started from, until worker_finish(); NULL: from one of its own */
+    /* For worker_run() with a stem: the request is one of many in a simulation. The process then
+     * serves the next one too, with new Lua states, and a plan has no snapshot digest. */
+    bool is_simulated;
     enum worker_task task;
     const char *snapshot; /* skein.snapshot/1 */
     size_t snapshot_len;
-    const char *policy; /* Lua source */
+    const struct model *model; /* within the worker: the parsed snapshot, or NULL */
+    const char *policy;        /* Lua source */
     size_t policy_len;
     const char *policy_name; /* the file's name, for messages */
     const char *params;      /* JSON object of parameters, over the snapshot's; NULL = none */

@@ -8,6 +8,7 @@
 #include "planner/core/model/settings.h"
 #include "planner/core/model/shipped.h"
 #include "planner/core/plan/plan_doc.h"
+#include "planner/worker/api/fields.h"
 #include "planner/worker/api/hooks_internal.h"
 #include "planner/worker/evaluate/evaluate.h"
 #include "planner/worker/evaluate/restart_verdicts.h"
@@ -29,6 +30,7 @@ struct testing {
     json_t *other; /* {name, source} of the policy that runs instead of the tested one, or NULL */
     char *own_source;                /* of the tested policy, with the parameters of a run */
     json_t *tests, *failures;        /* what came of them */
+    json_t *printed;                 /* [line] of the test that runs */
     char name[SANDBOX_TEXT_MAX + 1]; /* of the test that runs */
     int64_t runs, checks;
     struct sandbox_coverage coverage;
@@ -48,6 +50,7 @@ static void testing_done(struct testing *t)
     json_decref(t->answer);
     json_decref(t->tests);
     json_decref(t->failures);
+    json_decref(t->printed);
     free(t->params);
     free(t->coverage.lines);
     free(t->own_source);
@@ -253,6 +256,20 @@ static void check_beside(struct testing *t, json_t *body)
 
 /* ---- what C lends to the test kit */
 
+/* Skein calls a hook several times with the same arguments, so a repeated line is dropped. */
+static void keep_output(void *testing, const char *line)
+{
+    struct testing *t = testing;
+    if (json_array_size(t->printed) < POLICY_LOG_MAX && !json_list_contains(t->printed, line))
+        json_array_append_new(t->printed, clean_json(line));
+}
+
+static int l_print(lua_State *L)
+{
+    keep_output(testing_of(L), luaL_checkstring(L, 1));
+    return 0;
+}
+
 static void l_take_options(lua_State *L, struct testing *t)
 {
     struct err err;
@@ -377,10 +394,12 @@ static int l_run(lua_State *L)
     json_t *body = json_object_get(t->answer, "body");
     lua_getfield(L, 2, "unchecked");
     if (body != NULL && !lua_toboolean(L, -1)) {
+        t->coverage.print = NULL; /* the built-in checks run on other snapshots */
         if (t->other != NULL)
             check_beside(t, body);
         else
             check_properties(t, body);
+        t->coverage.print = keep_output;
     }
     l_push_json(L, t, t->answer);
     return 1;
@@ -393,6 +412,16 @@ static int l_fixture(lua_State *L)
     return 1;
 }
 
+static void l_put_series(lua_State *L, const char *field, const char *const *names)
+{
+    lua_newtable(L);
+    for (int i = 0; names[i] != NULL; i++) {
+        lua_pushstring(L, names[i]);
+        lua_rawseti(L, -2, i + 1);
+    }
+    lua_setfield(L, -2, field);
+}
+
 static int l_kit(lua_State *L)
 {
     struct testing *t = lua_touserdata(L, 2);
@@ -401,10 +430,13 @@ static int l_kit(lua_State *L)
     lua_pushvalue(L, 1);
     lua_newtable(L);
     static const luaL_Reg natives[] = {
-        {"run", l_run},     {"fixture", l_fixture}, {"own", l_own}, {"shipped", l_shipped},
-        {"place", l_place}, {"restart", l_restart}, {NULL, NULL}};
+        {"run", l_run},     {"fixture", l_fixture}, {"own", l_own},     {"shipped", l_shipped},
+        {"place", l_place}, {"restart", l_restart}, {"print", l_print}, {NULL, NULL}};
     lua_pushlightuserdata(L, t);
     luaL_setfuncs(L, natives, 1);
+    l_put_series(L, "host_series", api_host_series);
+    l_put_series(L, "vm_series", api_vm_series);
+    l_put_series(L, "day_series", api_day_series);
     lua_pushcfunction(L, l_native_nearest);
     lua_setfield(L, -2, "nearest");
     lua_pushcfunction(L, l_native_freeze);
@@ -460,6 +492,9 @@ static void run_test(struct testing *t, int number)
     json_t *o = json_pack("{s:s, s:b}", "name", t->name, "ok", rc == 0);
     if (rc < 0)
         json_object_set_new(o, "message", clean_json(err.msg));
+    if (json_array_size(t->printed) > 0)
+        json_object_set_new(o, "printed", json_copy(t->printed));
+    json_array_clear(t->printed);
     json_array_append_new(t->tests, o);
 }
 
@@ -483,6 +518,9 @@ static int prepare(struct testing *t, struct sandbox_clock *clock, struct err *e
 {
     const struct worker_request *req = t->req;
     t->coverage.chunk = req->policy_name;
+    t->printed = json_array();
+    t->coverage.print = keep_output;
+    t->coverage.ctx = t;
     t->coverage.n_lines = 1;
     for (size_t i = 0; i < req->policy_len; i++)
         t->coverage.n_lines += req->policy[i] == '\n';

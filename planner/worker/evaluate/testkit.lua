@@ -149,10 +149,93 @@ local function note_keys(keys, changes)
     end
 end
 
+-- Returns a shallow copy without one key.
+local function without(changes, omitted)
+    local rest = {}
+    for k, v in native.pairs(changes) do
+        if k ~= omitted then rest[k] = v end
+    end
+    return rest
+end
+
+-- ---- The worker does not check these parts of a snapshot, and would ignore a mistake in them.
+
+local function check_key(where, key, names)
+    for _, name in ipairs(names) do
+        if name == key then return end
+    end
+    local near = native.nearest(tostring(key), names)
+    local hint = near and ("did you mean %s?"):format(near) or "there are: " .. table.concat(names, ", ")
+    error(("with: %s has no %s; %s"):format(where, tostring(key), hint), 0)
+end
+
+-- Returns the members of a table that the test sets.
+local function members(where, value)
+    if value == nil or value == UNKNOWN then return native.pairs({}) end
+    if type(value) ~= "table" then error(("with: %s must be a table"):format(where), 0) end
+    return native.pairs(value)
+end
+
+local function check_series(where, series, names, allows_external)
+    for name, samples in members(where, series) do
+        if not (allows_external and tostring(name):match("^external%.")) then check_key(where, name, names) end
+        for index in members(where .. "." .. name, samples) do
+            if not math.type(index) then error(("with: %s.%s must be a list of numbers"):format(where, name), 0) end
+        end
+    end
+end
+
+local function find_item(where, list, name)
+    local at = place_of(list or {}, name)
+    if not at then error(("with: %s names %s, which the cluster does not have"):format(where, tostring(name)), 0) end
+    return list[at]
+end
+
+-- Returns the history with the keys of a snapshot, in which a VM goes by its UUID.
+local function checked_history(snapshot, given)
+    local history = without(given, "vms")
+    history.vms = given.vms == UNKNOWN and UNKNOWN or given.vms and {}
+    for key in members("history", given) do check_key("history", key, { "every_s", "until", "hosts", "vms", "day", "week" }) end
+    for name, series in members("history.hosts", given.hosts) do
+        find_item("history.hosts", snapshot.hosts, name)
+        check_series("history.hosts." .. name, series, native.host_series)
+    end
+    for name, series in members("history.vms", given.vms) do
+        local id = find_item("history.vms", snapshot.vms, name).uuid or name
+        check_series("history.vms." .. name, series, native.vm_series)
+        history.vms[id] = series
+    end
+    for key in members("history.day", given.day) do check_key("history.day", key, { "every_s", "until", "hosts", "cluster" }) end
+    local day = given.day ~= UNKNOWN and given.day or {}
+    for name, series in members("history.day.hosts", day.hosts) do
+        find_item("history.day.hosts", snapshot.hosts, name)
+        check_series("history.day.hosts." .. name, series, native.day_series, true)
+    end
+    check_series("history.day.cluster", day.cluster, { "external.NAME" }, true)
+    return history
+end
+
+local DECISION_KEYS <const> = { "moves", "failures", "waiting", "memory", "active", "inactive", "stopping", "order_budgets",
+                                "approval_rules", "starts_copy_no_disks" }
+
+local function check_decision_state(state)
+    for key, list in members("decision_state", state) do
+        check_key("decision_state", key, DECISION_KEYS)
+        for _, move in members("decision_state." .. key, (key == "moves" or key == "failures") and list or nil) do
+            for field in members("a move", move) do check_key("a move", field, { "policy", "class", "from", "to", "at" }) end
+        end
+    end
+end
+
 function World:with(changes)
     if type(changes) ~= "table" then error("with takes a table of changes to the snapshot", 2) end
     note_keys(self.keys, changes)
-    self.snapshot = merge(self.snapshot, changes, true)
+    check_decision_state(changes.decision_state)
+    local has_history = type(changes.history) == "table" and changes.history ~= UNKNOWN
+    self.snapshot = merge(self.snapshot, has_history and without(changes, "history") or changes, true)
+    if has_history then
+        self.snapshot = merge(self.snapshot, { history = checked_history(self.snapshot, changes.history) })
+    end
     return self
 end
 
@@ -168,16 +251,19 @@ end
 
 -- Parameters of the policy other than its defaults.
 function World:params(values)
+    if type(values) ~= "table" then error("params takes a table, as in :params{ limit = 70 }", 2) end
     self.options.params = values
     return self
 end
 
 function World:at(time)
+    if type(time) ~= "string" then error("at takes a time, as in :at(\"2026-11-22T01:30:00Z\")", 2) end
     self.options.at = time
     return self
 end
 
 function World:seed(n)
+    if math.type(n) ~= "integer" then error("seed takes an integer", 2) end
     self.options.seed = n
     return self
 end
@@ -207,6 +293,7 @@ function World:beside(...)
 end
 
 function World:memory(values)
+    if type(values) ~= "table" then error("memory takes a table", 2) end
     self.snapshot.decision_state = self.snapshot.decision_state or {}
     self.snapshot.decision_state.memory = { ["*"] = copy(values) }
     return self
@@ -248,7 +335,8 @@ local function evaluate(world, other)
 end
 
 -- The result is the first plan with actions, of the tested policy or of one beside it.
-function World:run()
+function World:run(...)
+    if select("#", ...) > 0 then error("run takes no arguments; use :with, :at or :params before it", 2) end
     evaluate(self)
     if not current.error and (current.health.memory or (self.snapshot.decision_state or {}).memory) then
         self:memory(current.health.memory or {})
@@ -337,7 +425,14 @@ end
 
 guard(World, "given(...):")
 
-globals.given = function(what)
+globals.print = function(...)
+    local parts = table.pack(...)
+    for i = 1, parts.n do parts[i] = tostring(parts[i]) end
+    native.print(table.concat(parts, " "))
+end
+
+globals.given = function(what, ...)
+    if select("#", ...) > 0 then error("given takes one argument; use :with{ ... } for changes", 2) end
     local snapshot
     if type(what) == "table" then
         snapshot = copy(what)

@@ -224,16 +224,19 @@ int policy_trial(const struct worker_request *req, struct sandbox_clock *clock, 
     effects_find_idle_hooks(&e, warnings);
     effects_find_pitfalls(&e.policy, warnings);
     effects_find_slips(&e.policy, warnings);
-    json_t *manifest = policy_manifest(&e.policy), *affects = json_array();
+    _cleanup_json_ json_t *manifest = policy_manifest(&e.policy);
+    json_t *affects = json_array();
     effects_describe(&e, affects);
     json_object_set_new(manifest, "affects", affects);
     if (e.policy.description[0] != '\0')
         json_object_set_new(manifest, "description", json_string(e.policy.description));
     json_object_set_new(manifest, "parameters", policy_parameters(&e.policy));
+    if (effects_check_time_zones(&e.policy, manifest, err) < 0)
+        return -(int)err->code;
     if (strcmp(e.policy.class, "drain") == 0)
         json_object_set_new(manifest, "empties_draining_hosts",
                             json_boolean(takes_source(&with, clock, HOST_DRAINING) &&
                                          !takes_source(&with, clock, HOST_UP)));
-    *ret = json_pack("{s:o, s:O}", "manifest", manifest, "warnings", warnings);
+    *ret = json_pack("{s:O, s:O}", "manifest", manifest, "warnings", warnings);
     return 0;
 }

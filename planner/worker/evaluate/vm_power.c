@@ -4,6 +4,7 @@
 #include "planner/core/model/power_policies.h"
 #include "planner/core/model/tag_key.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
+#include "planner/worker/evaluate/unmet.h"
 #include "planner/worker/evaluate/vm_starts.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
@@ -76,7 +77,19 @@ static enum fit_code check_vm(const struct evaluation *e, int v, struct fit_refu
     return vm_power_check(e->model, v, e->req->power, ret);
 }
 
-/* ---- c:stop() and c:start() ---- */
+/* ---- c:stop(), c:retire() and c:start() ---- */
+
+static void mark_vm(const struct evaluation *e, bool **marks, int v)
+{
+    if (*marks == NULL)
+        *marks = xcalloc((size_t)e->model->n_vms, sizeof **marks);
+    (*marks)[v] = true;
+}
+
+static bool is_retired(const struct evaluation *e, int v)
+{
+    return e->objective.retire != NULL && e->objective.retire[v];
+}
 
 static bool add_vm(struct wishes *w, int v, const struct api_vm_power *request)
 {
@@ -84,6 +97,11 @@ static bool add_vm(struct wishes *w, int v, const struct api_vm_power *request)
     const struct model_vm *vm = &e->model->vms[v];
     if (vm->host == MODEL_NONE || !policy_in_scope(&e->policy, vm))
         return false;
+    if (request->is_final)
+        mark_vm(e, &e->objective.retire, v);
+    /* Such a VM needs no action, because the leader only makes its stop final. */
+    if (request->is_final && vm->state == VM_STOPPED)
+        return text_is(vm->stopped_by, e->policy.name);
     if (vm->state != (request->starts ? VM_STOPPED : VM_RUNNING))
         return false;
     if (request->starts && !text_is(vm->stopped_by, e->policy.name)) {
@@ -91,14 +109,11 @@ static bool add_vm(struct wishes *w, int v, const struct api_vm_power *request)
                      "%s stays shut off, because this policy has not stopped it", vm_label(vm));
         return false;
     }
-    bool **marks = request->starts ? &e->objective.start : &e->objective.stop;
-    if (*marks == NULL)
-        *marks = xcalloc((size_t)e->model->n_vms, sizeof **marks);
-    (*marks)[v] = true;
+    mark_vm(e, request->starts ? &e->objective.start : &e->objective.stop, v);
     free(w->vm_power_why[v]);
-    w->vm_power_why[v] =
-        xasprintf("%s should %s%s%s", vm_label(vm), request->starts ? "start" : "shut down",
-                  request->why[0] != '\0' ? ": " : "", request->why);
+    w->vm_power_why[v] = xasprintf(
+        "%s should %s%s%s%s", vm_label(vm), request->starts ? "start" : "shut down",
+        request->is_final ? " for good" : "", request->why[0] != '\0' ? ": " : "", request->why);
     struct fit_refusal ignored;
     return check_vm(e, v, &ignored) == FIT_OK;
 }
@@ -257,6 +272,7 @@ static void add_shutdown(struct evaluation *e, int vm)
     struct planner_action *a = vm_power_add_action(
         e->result,
         (struct planner_action){.type = PLAN_SHUTDOWN, .vm = vm, .from = host, .to = host});
+    a->is_final = is_retired(e, vm);
     sandbox_text(a->reason, sizeof a->reason, "policy %s shuts down the VM", e->policy.name);
 }
 
@@ -291,6 +307,9 @@ static void note_obstacles(struct evaluation *e)
             sandbox_text(e->not_started, sizeof e->not_started, "%s", why->message);
         else if (e->wishes != NULL && why->code != FIT_HOLD)
             sandbox_text(e->not_stopped, sizeof e->not_stopped, "%s", why->message);
+        else
+            continue;
+        unmet_add(e, e->model->vms[vm].id, "%s", why->message);
     }
 }
 
@@ -327,9 +346,13 @@ json_t *vm_power_list_releases(const struct evaluation *e)
     /* Without its data, the policy has not said whether a VM may run. */
     if (e->model == NULL || e->decision == DECISION_NO_DATA)
         return uuids;
-    for (int v = 0; v < e->model->n_vms; v++)
+    for (int v = 0; v < e->model->n_vms; v++) {
+        const struct model_vm *vm = &e->model->vms[v];
         if (needs_release(e, v))
-            json_array_append_new(uuids, json_string(e->model->vms[v].id));
+            json_array_append_new(uuids, json_string(vm->id));
+        else if (is_retired(e, v) && !needs_action(e, v) && text_is(vm->stopped_by, e->policy.name))
+            json_array_append_new(uuids, json_pack("{s:s}", "retire", vm->id));
+    }
     return uuids;
 }
 

@@ -24,7 +24,7 @@ json_t *vm_power_list_stops(const struct evaluation *e);
 
 /* Returns a new list of the UUIDs of the VMs whose desired state only the leader can change: those
  * that the policy cannot start on their host, and those that a user has started against the policy,
- * which now lets them run. */
+ * which now lets them run. An item {"retire": UUID} is a VM whose earlier stop becomes final. */
 json_t *vm_power_list_releases(const struct evaluation *e);
 
 /* Sets e->not_started if the policy has stopped a VM that its scope no longer includes. */

@@ -4,6 +4,7 @@
 #include "planner/worker/evaluate/guard.h"
 #include "planner/worker/evaluate/need.h"
 #include "planner/worker/evaluate/power_wishes.h"
+#include "planner/worker/evaluate/unmet.h"
 #include "planner/worker/evaluate/vm_power.h"
 #include "planner/worker/shared/points.h"
 #include "planner/worker/shared/shared.h"
@@ -236,6 +237,7 @@ static void explain_preference(struct wishes *w, int vm, const bool *hosts)
     evaluation_refuse(w->e, &pair);
     sandbox_text(w->remark, sizeof w->remark, "%s cannot move to its preferred host %s: %s",
                  vm_label(&m->vms[vm]), m->hosts[pair.host].name, pair.verdict.message);
+    unmet_add(w->e, m->vms[vm].id, "%s", w->remark);
 }
 
 int wishes_add(struct wishes *w, int vm, const bool *hosts, enum wish_strength strength,
@@ -284,6 +286,7 @@ static int on_move(void *ctx, const struct api_move *move)
         else
             sandbox_text(w->remark, sizeof w->remark,
                          "%s cannot move, because c:move got an empty list of hosts", vm_label(vm));
+        unmet_add(e, vm->id, "%s", w->remark);
         verdict_refuse(&pair.verdict, FIT_NO_HOST, w->remark);
         if (w->n_stuck++ < WISHES_STUCK_MAX)
             evaluation_refuse(e, &pair);

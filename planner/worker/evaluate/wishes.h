@@ -46,6 +46,7 @@ struct wishes {
     bool is_power_only;               /* the search serves only those requests (power_wishes.h) */
     bool has_misplaced_vms;           /* a VM is on a refused host, or a sum is above its limit */
     bool is_out_of_time;              /* the preferences of some VMs were not examined */
+    bool has_enough_standby;          /* c:standby() names all hosts, and one is in standby */
     bool has_too_small_gain;          /* a VM prefers another host, but not enough for a move */
     milli best_own_points;     /* for the next WISH_PREFER: the policy's highest rating of a host */
     char remark[FIT_TEXT_MAX]; /* something that the policy wants, but that is not a wish */

@@ -2,6 +2,8 @@
 #include "planner/worker/evaluate/effects.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
+#include "planner/worker/evaluate/overruling_settings.h"
+#include "planner/worker/evaluate/unmet.h"
 #include "planner/worker/evaluate/vm_power.h"
 #include "planner/worker/evaluate/wishes.h"
 #include "proto/canon.h"
@@ -161,6 +163,7 @@ json_t *evaluation_health(struct evaluation *e)
         if (i < PRINTED_KEPT)
             json_array_append(printed, line);
     effects_find_unmatched(e, hints);
+    settings_find_overruled(e, hints);
 
     json_t *health = policy_health(&e->policy);
     put_unless_empty(health, "guard_errors", errors);
@@ -183,6 +186,8 @@ json_t *evaluation_health(struct evaluation *e)
     }
     _cleanup_json_ json_t *releases = vm_power_list_releases(e);
     put_unless_empty(health, "releases", releases);
+    unmet_complete(e);
+    put_unless_empty(health, "unmet", e->unmet);
     vm_power_note_abandoned_vm(e);
     if (e->not_started[0] != '\0')
         json_object_set_new(health, "not_started", clean_json(e->not_started));

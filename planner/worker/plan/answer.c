@@ -4,6 +4,18 @@
 #include "planner/worker/plan/planning.h"
 #include "proto/canon.h"
 
+/* Copies all that an evaluation may change, so that the next one finds the original. */
+static struct model *copy_model(const struct model *original)
+{
+    struct model *m = xmemdup(original, sizeof *original);
+    m->arena = (struct arena){0};
+    m->hosts = arena_copy_array(&m->arena, m->hosts, m->n_hosts, 0, sizeof *m->hosts);
+    m->vms = arena_copy_array(&m->arena, m->vms, m->n_vms, 0, sizeof *m->vms);
+    m->rules = arena_copy_array(&m->arena, m->rules, m->n_rules, 0, sizeof *m->rules);
+    m->links = arena_copy_array(&m->arena, m->links, m->n_links, 0, sizeof *m->links);
+    return m;
+}
+
 static int answer_request(const struct worker_request *req, struct sandbox_clock *clock,
                           json_t **ret, struct err *err)
 {
@@ -16,7 +28,9 @@ static int answer_request(const struct worker_request *req, struct sandbox_clock
          (!planning_read_goal_request(doc, &goal, &request) &&
           plan_request_parse(doc, &request, err) < 0)))
         return -(int)err->code;
-    if (model_parse(req->snapshot, req->snapshot_len, &model, err) < 0)
+    if (req->model != NULL)
+        model = copy_model(req->model);
+    else if (model_parse(req->snapshot, req->snapshot_len, &model, err) < 0)
         return -(int)err->code;
     return planning_handle_request(&(struct planning){&request, req, model, clock}, ret, err);
 }

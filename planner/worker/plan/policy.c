@@ -42,6 +42,11 @@ int planning_handle_policy_request(const struct planning *p, json_t **ret, struc
     /* The leader keeps the health, so the console can show the values in effect. */
     json_object_set(json_object_get(answer, "health"), "params",
                     json_object_get(json_object_get(answer, "manifest"), "params"));
+    /* The leader records these for the version (policy_traits.h). */
+    json_object_set_new(json_object_get(answer, "health"), "declared",
+                        json_pack("{s:s, s:O, s:O}", "digest", e.policy.digest, "hooks",
+                                  json_at(answer, "manifest.hooks"), "guards",
+                                  json_at(answer, "manifest.guards")));
     json_object_set_new(json_object_get(answer, "health"), "decision",
                         evaluation_describe_decision(&e, json_at(answer, "manifest")));
     if (has_unmet_need(&e))

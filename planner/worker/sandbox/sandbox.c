@@ -316,6 +316,12 @@ void sandbox_free(struct sandbox *sb)
     free(sb);
 }
 
+void sandbox_show_output(const struct sandbox *sb, const char *line)
+{
+    if (sb->coverage != NULL && sb->coverage->print != NULL)
+        sb->coverage->print(sb->coverage->ctx, line);
+}
+
 lua_State *sandbox_lua(struct sandbox *sb)
 {
     return sb->L;

@@ -33,11 +33,13 @@ struct sandbox_clock {
     char why[256];
 };
 
-/* Which lines of the chunk of that name were run. */
+/* What a test observes: which lines of the chunk of that name were run, and what was printed. */
 struct sandbox_coverage {
     const char *chunk;
     uint8_t *lines; /* [n_lines], bit 0 set where run; line 1 is lines[0] */
     int n_lines;
+    void (*print)(void *ctx, const char *line); /* gets the policy's output; may be NULL */
+    void *ctx;
 };
 
 struct sandbox_conf {
@@ -62,6 +64,9 @@ void sandbox_free(struct sandbox *sb); /* NULL is fine */
 DEFINE_CLEANUP(struct sandbox, sandbox_free)
 
 lua_State *sandbox_lua(struct sandbox *sb);
+
+/* Passes a line of output to the test that observes the sandbox, if there is one. */
+void sandbox_show_output(const struct sandbox *sb, const char *line);
 
 /* What a C function called by Lua finds its own data by; NULL before it is set. Not owned. */
 struct sandbox_head {

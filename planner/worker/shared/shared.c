@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "planner/core/model/policy_text.h"
+#include "planner/core/model/policy_traits.h"
 #include "proto/canon.h"
 
 /* All questions to one policy together may take this multiple of the time limit for Lua. */
@@ -123,13 +123,6 @@ static bool is_guard(const struct shared_policy *p)
     return p->api != NULL && p->policy.guards && p->policy.has[HOOK_FILTER];
 }
 
-static bool may_have_shared_hooks(const char *source)
-{
-    return policy_text_has_api_2(source, strlen(source)) &&
-           (strstr(source, "allow") != NULL || strstr(source, "prefer") != NULL ||
-            strstr(source, "limits") != NULL);
-}
-
 static bool is_listed(const struct shared *s, const char *name)
 {
     for (const struct shared_policy *p = s->policies; p != NULL; p = p->next)
@@ -147,9 +140,9 @@ void shared_add_list(struct shared *s, const json_t *list, const char *except, b
     for (size_t i = json_array_size(list); i-- > 0;) {
         const json_t *item = json_array_get(list, i);
         const char *name = text_of(item, "name"), *source = text_of(item, "source");
-        bool applies = may_have_shared_hooks(source);
-        if (text_is(name, except) ||
-            !(applies || (names_guards && strstr(source, "filter") != NULL)))
+        const struct policy_traits traits = policy_traits_from_json(item);
+        bool applies = traits.has_shared_hooks;
+        if (text_is(name, except) || !(applies || (names_guards && traits.guards)))
             continue;
         struct shared_policy *p = new_policy(name, source, strlen(source));
         if (text_at(item, "failure") != NULL)

@@ -30,7 +30,7 @@ function M.for_relief(c, ahead, strained)
         unit = "cores",
         load = function(vm) -- a nearly idle VM is not worth a move
             local load = ahead.vm(vm)
-            return load and (load < (vm.host.cpu.cores or 0) / 1000 and 0 or load)
+            return load and (load < (vm.host and vm.host.cpu.cores or 0) / 1000 and 0 or load)
         end,
         room = function(host)
             local room = ahead.room(host, level)

@@ -50,7 +50,7 @@ end
 
 -- Returns the ratio of the VMs' CPU demand to the CPU time that they get. It is 1 unless the host is saturated.
 local function wanting(host)
-    if not hosts.is_saturated(host) then return 1 end
+    if not (host and hosts.is_saturated(host)) then return 1 end
     return 100 / (100 - math.min(host.cpu.psi or 0, 50))
 end
 

@@ -13,8 +13,7 @@ local PROBE_AFTER <const> = 15 * 60
 -- A standing order never approves a plan above its hourly limit, which by default is the number of VMs (60 to 1,000).
 local WAVE_LEAST <const>, WAVE_MOST <const> = 50, 500
 
-local function is_active(vm) return vm.state ~= "stopped" and vm.state ~= "crashed" end
-local function has_vms(host) return host.vms:any(is_active) end
+local function has_vms(host) return #host.vms > 0 end
 
 -- A host in maintenance counts only until its drain has emptied it, because a user may then power it off.
 local function is_running(host)
@@ -107,7 +106,7 @@ end
 -- Returns true if one of the hosts has the capacity for a VM of the sources.
 local function can_take_any(hosts, sources)
     return sources:any(function(source)
-        local _, smallest = source.vms:where(is_active):min("mem.max")
+        local _, smallest = source.vms:min("mem.max")
         return smallest ~= nil and hosts:any(function(h) return has_capacity(h, smallest) end)
     end)
 end
@@ -117,7 +116,7 @@ end
 local function hosts_to_pack(c, hosts)
     local up = hosts:where{ state = "up" }
     local spare, chosen, later = Spare.of(up, up, CPU_PACKED), {}, {}
-    local function stays(vm) return is_active(vm) and is_tied(c, vm) end
+    local function stays(vm) return is_tied(c, vm) end
     local candidates = up:where(function(h) return is_hot(h) and can_sleep(h) and not h.vms:any(stays) end)
     for _, host in ipairs(candidates:sort_by(function(h) return has_vms(h) and -inlet(h) or -1000 end)) do
         Spare.add(spare, host, -1)
@@ -186,7 +185,7 @@ function M.evacuate(c)
     local refuges = hosts:where(function(h) return (h.state == "up" or can_wake(h)) and is_refuge(h) end)
     local o = {
         urgent = c.hosts:where(is_hot), stop = vms_to_stop(c, refuges),
-        max_moves = math.min(math.max(#c.vms // 2, WAVE_LEAST), WAVE_MOST),
+        max_moves = math.min(math.max((#c.vms + #c.stopped_vms) // 2, WAVE_LEAST), WAVE_MOST),
         host_cost = { cpu = function(percent) return percent ^ 2 end },
     }
     if c.params.max_moves > 0 then o.max_moves = c.params.max_moves end
@@ -205,7 +204,7 @@ function M.evacuate(c)
         if not is_refuge(h) then return reject("HOT_INLET", "%s is in hot air too: %s", h.name, h.thermal.reason) end
     end
     local evacuation = task(describe(failing), sources, o)
-    local function can_leave(vm) return is_active(vm) and not is_tied(c, vm) end
+    local function can_leave(vm) return not is_tied(c, vm) end
     evacuation.is_stuck = not o.stop and (#refuges == 0 or not sources:any(function(h) return h.vms:any(can_leave) end))
     return evacuation
 end
@@ -223,7 +222,7 @@ function M.recover(c)
     local wake = sleepers:where(function(h) return not is_hot(h) end)
     if #wake > 0 then return task("the air has stayed cool, so hosts return: " .. wake:names(), {}, { wake = wake }) end
 
-    local start = c.vms:where(function(vm)
+    local start = c.stopped_vms:where(function(vm)
         return vm.stopped_by == c.policy and may_stop(c, vm) and vm.host ~= nil and not is_hot(vm.host)
     end)
     if #start > 0 then return task("the air has stayed cool, so VMs return: " .. start:names(), {}, { start = start }) end

@@ -10,8 +10,11 @@
 #include "agent/core/api/api.h"
 #include "agent/core/arbiter/saturation.h"
 #include "agent/core/leader/protection.h"
+#include "agent/core/model/fleet.h"
 #include "agent/core/needs/returns.h"
 #include "agent/core/needs/wake_duty.h"
+#include "agent/core/planning/departure.h"
+#include "agent/core/planning/exported.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/placement.h"
 #include "agent/core/planning/schedules.h"
@@ -278,6 +281,16 @@ struct driver *leader_get_driver(const struct leader *d _unused_)
 
 void planning_add_policy_memory(const struct planning *d _unused_, json_t *snapshot _unused_)
 {
+}
+
+struct fleet_model *planning_export_fleet(const struct planning *d _unused_, struct step *s,
+                                          const struct view *view, const struct state *state,
+                                          const char *policy)
+{
+    struct fleet_model *fleet = fleet_build(view, state, s, step_random(s));
+    fleet_add_alerts(fleet, state, policy, &s->now);
+    departure_mark_fleet(s, view, state, fleet);
+    return fleet;
 }
 
 static bool policy_is_blocked;

@@ -113,6 +113,28 @@ static void hosts_are_told_apart(void **state)
     history_free(h);
 }
 
+static void a_vm_is_idle_since_its_last_busy_minute(void **state _unused_)
+{
+    struct history *h = history_new();
+    assert_true(history_get_idle_since(h, "vm") == QUANTITY_UNKNOWN);
+    history_vm(h, "vm", 900, NOON);
+    /* A short peak does not make a minute busy. */
+    msec at = NOON + 60000;
+    for (; at < NOON + 3 * 3600000; at += 10000)
+        history_vm(h, "vm", at % 60000 == 0 ? 300 : 20, at);
+    assert_int_equal(history_get_idle_since(h, "vm"), NOON + 60000);
+
+    /* The time without measurements may have been busy. */
+    at += 20 * 60000;
+    history_vm(h, "vm", 20, at);
+    assert_int_equal(history_get_idle_since(h, "vm"), at);
+
+    history_note_stopped_vm(h, "vm");
+    history_vm(h, "vm", 20, at + 60000);
+    assert_int_equal(history_get_idle_since(h, "vm"), at + 60000);
+    history_free(h);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -121,6 +143,7 @@ int main(void)
         cmocka_unit_test(a_clock_that_is_set_does_no_harm),
         cmocka_unit_test(history_continues_after_clock_is_set_back),
         cmocka_unit_test(hosts_are_told_apart),
+        cmocka_unit_test(a_vm_is_idle_since_its_last_busy_minute),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
