@@ -8,6 +8,23 @@ static bool mentions(const char *source, size_t len, const char *word)
     return memmem(source, len, word, strlen(word)) != NULL;
 }
 
+/* Returns true if the word may name a table's field: .word, :word, "word" or word =. */
+static bool mentions_field(const char *source, size_t len, const char *word)
+{
+    const char *end = source + len;
+    size_t word_len = strlen(word);
+    for (const char *at = source; (at = memmem(at, (size_t)(end - at), word, word_len)) != NULL;
+         at += word_len) {
+        const char *next = at + word_len;
+        while (next < end && strchr(" \t\r\n", *next) != NULL)
+            next++;
+        if ((at > source && strchr(".:\"'[", at[-1]) != NULL) ||
+            (next < end && strchr("=(", *next) != NULL))
+            return true;
+    }
+    return false;
+}
+
 static void add_hook(struct policy_traits *traits, const char *hook)
 {
     static const char *const shared[] = {"allow", "prefer", "limits", NULL};
@@ -29,7 +46,7 @@ struct policy_traits policy_traits_from_hooks(char *const *hooks, size_t n_hooks
 
 struct policy_traits policy_traits_from_source(const char *source, size_t len)
 {
-    static const char *const hooks[] = {"trigger", "plan", "allow", "prefer", "limits"};
+    static const char *const hooks[] = {"trigger", "allow", "prefer", "limits"};
     struct policy_traits traits = {.guards = mentions(source, len, "guards")};
     if (!policy_text_has_api_2(source, len)) {
         traits.has_trigger = true;
@@ -38,6 +55,8 @@ struct policy_traits policy_traits_from_source(const char *source, size_t len)
     for (size_t i = 0; i < ARRAY_SIZE(hooks); i++)
         if (mentions(source, len, hooks[i]))
             add_hook(&traits, hooks[i]);
+    /* Many comments contain this word, and a drain policy may wait long for its first run. */
+    traits.has_plan = mentions_field(source, len, "plan");
     return traits;
 }
 

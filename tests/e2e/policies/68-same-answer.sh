@@ -94,7 +94,7 @@ check "an idle VM has an idle time" wait_until 30 snapshot_has '[.vms[] | select
 check "a standby is no failure" snapshot_has 'all(.hosts[]; .last_failure == null)'
 sim power hv6 off
 check "a power cut is one" wait_until 60 snapshot_has '.hosts[5].last_failure == .taken_at'
-sim power hv6 wake
+sim power hv6 on
 check "which is remembered" wait_until 60 snapshot_has '.taken_at as $now | .hosts[5] | .state == "up" and .last_failure < $now and .last_failure'
 
 desired_is() { skein vm list -o json | jq -e --arg vm "$1" --arg state "$2" '.vms[] | select(.name == $vm) | .state == "stopped" and .desired.state == $state'; }
