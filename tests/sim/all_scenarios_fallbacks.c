@@ -192,7 +192,24 @@ static void open_drain_window_later(struct sim *s)
                                "windows", "22:10-21:59"));
 }
 
+/* The host fails before it has reported the shutdown. */
+static void host_fails_during_fallback(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts", "hv4",
+                                    "fallback", "restart")));
+    EXPECT_WITHIN(s, 2 * MINUTE, has_open_plan(s));
+    for (msec until = s->now + MINUTE; !s->ha->vms[0].is_stopping && s->now < until;)
+        sim_wait(s, 10);
+    ha_power_off(s, &s->hosts[HV4], MINUTE);
+    run_for(s, 3 * MINUTE);
+    EXPECT(s, !has_finding(s, "SKEIN_VMS_DOWN"));
+    send_for_hosts(s, "restore", HV4);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4);
+}
+
 const struct all_scenario all_fallback_scenarios[] = {
+    {"host-fails-during-fallback", 4, "", "4", .play = host_fails_during_fallback,
+     .arrange = pin_vms},
     {"fallback-waits-for-late-host", 4, "standby", "1", .play = fallback_waits_for_late_host},
     {"fallback-gives-up-on-dead-host", 4, "standby", "1", .play = fallback_gives_up_on_dead_host},
     {"fallback-waits-for-retried-wake", 4, "standby", "1", .play = fallback_waits_for_retried_wake},

@@ -192,8 +192,10 @@ static void follow_failure(Skein__VmRecord *vm, Skein__RecordState before, struc
     if (desired->target == DESIRED(RUNNING) || desired->source == DECIDED_BY(CLUSTER))
         return;
     /* The VM was about to stop, so it is not restarted. The fallback "restart" of a drain only
-     * stands in for a migration, and a restart serves it better. */
-    bool is_unwanted = desired->target == DESIRED(OFF) || desired->source == DECIDED_BY(POLICY);
+     * stands in for a migration, so a restart serves a protected VM better. Any other VM stays
+     * stopped by the drain, and starts when that ends. */
+    bool is_unwanted =
+        desired->target == DESIRED(OFF) || desired->source == DECIDED_BY(POLICY) || !vm->protect;
     if (before == HA_RECORD(RUNNING) && is_unwanted && vm->n_holders == 0) {
         ha_set_state(vm, HA_RECORD(STOPPED), now.at);
         HA_SET(desired, keeps_cause, 1);
