@@ -326,6 +326,8 @@ await run({
     await page.fill('#search', 'MAIL hv99')
     await shows(page, '#found', 'of 22 VMs')
     await page.check('text=Select all 22')
+    await page.fill('#search', '<img src=x')
+    await shows(page, '#found', 'of 1 VM')
     await page.fill('#search', 'bold')
     await shows(page, '.selection', '22 VMs selected, 22 of them hidden by the search')
     await namesStayText(page)

@@ -59,7 +59,7 @@ function sortedRows(vms, ha) {
 
 /**
  * Every word must occur. A UUID matches only from its start, and "protected" does not match "unprotected". The agent decides which VMs
- * have the tags that are written as KEY=VALUE, and no VM matches until it has answered.
+ * have the tags that are written as KEY=VALUE.
  * @param {Row[]} all @param {View} view
  */
 function matching(all, view) {
@@ -69,7 +69,9 @@ function matching(all, view) {
   /** @type {{vms?: {uuid: string}[]} | undefined} */
   const selected = tags.length > 0 ? callBehind(selectionPath(tags.join(',')), undefined, view.redraw) : undefined
   const tagged = new Set(selected?.vms?.map((vm) => vm.uuid))
-  const rows = tags.length > 0 ? all.filter((row) => tagged.has(row.vm.uuid)) : all
+  /** A name can contain "=" too. @param {Row} row */
+  const isNamed = ({ vm }) => tags.every((word) => vm.name.toLowerCase().includes(word.toLowerCase()))
+  const rows = all.filter((row) => tagged.has(row.vm.uuid) || isNamed(row))
   /** @param {Row} row @param {string} word */
   const has = ({ vm, words: all }, word) => {
     const at = all.indexOf(word === 'protected' ? ` ${word}` : word)
