@@ -73,7 +73,7 @@ def command_lines(release: Release) -> Iterator[str]:
     for name, word in shown:
         # The second word may be an argument. A subcommand has a usage line, or a help of its own.
         usage = release.skein(name, word, "--help").stdout if word else ""
-        if usage and (f"skein {name} {word}" in usage or usage != release.skein(name, "--help").stdout):
+        if usage and (re.search(rf"skein {name} {word}\b", usage) or usage != release.skein(name, "--help").stdout):
             commands.add((name, word))
     for command in commands:
         if release.accepts(list(command)):
