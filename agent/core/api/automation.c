@@ -98,7 +98,7 @@ static char *format_store_command(const char *policy, const struct automation *a
 {
     struct buf command = {0};
     bool is_automatic = a != NULL && a->state >= AUTOMATION_EXPIRING;
-    buf_addf(&command, "skein policy %s", is_automatic ? "auto" : "manual");
+    buf_adds(&command, is_automatic ? "skein policy auto" : "skein policy manual");
     JSON_EACH_MEMBER (key, value, params) {
         _cleanup_(freep) char *number =
             json_dumps(value, JSON_ENCODE_ANY | JSON_REAL_PRECISION(15));
