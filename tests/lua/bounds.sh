@@ -16,7 +16,7 @@ moved() { # POLICY CLASS TIME...: what the snapshot says of earlier moves
     echo ".taken_at = \"${at}30:00Z\" | .decision_state.moves = [${list%,}]"
 }
 stricter() { # NAME FIELD [POLICY]: the policy with one more field in its declaration
-    sed "s/api = 2, /api = 2, $2, /" "${3-$balance}" >"$tmp/$1.lua"
+    sed "s/api = 1, /api = 1, $2, /" "${3-$balance}" >"$tmp/$1.lua"
 }
 
 # ---- moves an hour
