@@ -10,6 +10,7 @@
 #include "agent/ctl/show/text.h"
 #include "planner/trace/lr_mmt.h"
 #include "planner/trace/picture.h"
+#include "planner/worker/fork_server.h"
 #include "proto/canon.h"
 
 static double share(double part, double whole)
@@ -149,10 +150,11 @@ static int add_standby_bound(const struct backtest *b, const struct trace *t,
     return 0;
 }
 
-static double cpu_seconds(void)
+static double cpu_seconds(const struct backtest *b)
 {
     double sum = 0;
     const int whose[] = {RUSAGE_SELF, RUSAGE_CHILDREN};
+    fork_server_rest(b->stem); /* a worker counts only after it has ended */
     for (size_t i = 0; i < ARRAY_SIZE(whose); i++) {
         struct rusage u;
         getrusage(whose[i], &u);
@@ -383,7 +385,7 @@ int backtest_report(const struct backtest *b, const struct trace *t, const struc
     }
     json_object_update_new(results,
                            json_pack("{s:s, s:i, s:i, s:f, s:i, s:o, s:o}", "day", day, "hosts",
-                                     t->n_hosts, "vms", t->n_vms, "cpu_seconds", cpu_seconds(),
+                                     t->n_hosts, "vms", t->n_vms, "cpu_seconds", cpu_seconds(b),
                                      "policy_errors", warn_of_errors(b), "no_moves", figures(idle),
                                      "policies", policies_json(b, r)));
     json_object_update_new(results, json_pack("{s:O*, s:o, s:b}", "import", b->import, "power",
