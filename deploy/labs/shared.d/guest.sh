@@ -5,5 +5,5 @@
 guest_build() {
     gcc -m32 -march=i486 -O2 -ffreestanding -fno-pic -fno-stack-protector -fno-asynchronous-unwind-tables -mno-sse \
         -nostdlib -static -Wl,-T,"$HERE/lab.d/guest/guest.ld" -Wl,--build-id=none -Wl,--no-warn-rwx-segments \
-        -o "$1" "$HERE"/lab.d/guest/{boot.S,guest.c,net.c,witness.c}
+        -o "$1" "$HERE"/lab.d/guest/{boot.S,guest.c,net.c,scribe.c,witness.c}
 }

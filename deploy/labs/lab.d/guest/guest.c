@@ -7,6 +7,8 @@
  * Command line: name=NAME, wset=MIB (filled once with data that does not compress; default: all
  * memory when dirty is given, else nothing), dirty=MIB (of the working set, touched in turn, each
  * second), ip=ADDRESS (of its network card, at which it answers: net.c), witness=1 (witness.c).
+ * With scribe=1 (scribe.c), it writes "found NONCE STEP" at its start, "wrote NONCE STEP" with each
+ * beat, and "lost NONCE STEP" if the disk lacks an earlier write.
  * If a multiboot module is loaded, its contents are the working set, and dirty swaps whole pages.
  * Without dirty the processor halts between ticks. The ACPI power button switches the guest off. */
 #include "guest.h"
@@ -168,6 +170,13 @@ static void say(const char *word)
     put_char(' ');
 }
 
+static void report(const char *word, uint32_t n)
+{
+    say(word);
+    put_decimal(n);
+    put_char('\n');
+}
+
 void guest_fault(void)
 {
     say("fault");
@@ -259,20 +268,31 @@ void guest_main(const struct multiboot *mb)
     if (!has_contents)
         fill(wset * PAGES_PER_MIB);
     net_start(option(cmdline, "ip"));
-    if (number(cmdline, "witness", 0))
-        witness_start();
+    const uint32_t is_witness = number(cmdline, "witness", 0);
+    const uint32_t is_scribe = number(cmdline, "scribe", 0);
+    uint32_t step = 0;
+
+    if (is_witness || is_scribe)
+        disk_start();
     start_timer();
+    if (is_scribe)
+        report("found", step = scribe_start());
     for (done = ticks;;) {
         wait_after(done++);
         forget_pages();
         net_answer();
         if (++since_beat == TICKS_PER_BEAT) {
             since_beat = 0;
-            say("beat");
-            put_decimal(++beats);
-            put_char('\n');
-            witness_write(nonce);
+            report("beat", ++beats);
+            if (is_witness)
+                witness_write(nonce);
+            if (is_scribe)
+                report("wrote", step);
         }
+        if (is_scribe && !scribe_write(&step))
+            report("lost", step);
+        if (is_scribe) /* the disk sets the pace, so missed ticks are not made up for */
+            done = ticks;
         if (wset) {
             owed += dirty * PAGES_PER_MIB; /* in pages x ticks per second: no rounding loss */
             if (has_contents)

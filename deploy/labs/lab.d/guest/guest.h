@@ -50,7 +50,15 @@ uint16_t pci_find(uint32_t id);
 /* Call after every wait, before the next write to memory; guest.c explains why. */
 void forget_pages(void);
 
-void witness_start(void);
-void witness_write(uint32_t boot_id); /* does nothing without witness_start() */
+enum disk_request_type { DISK_READ = 0, DISK_WRITE = 1, DISK_DISCARD = 11, DISK_ZERO = 13 };
+
+void disk_start(void);
+/* Returns 1 if the request succeeded. It waits for as long as the storage takes. */
+int disk_request(enum disk_request_type type, uint32_t sector, volatile void *data, uint32_t len);
+
+void witness_write(uint32_t boot_id); /* does nothing without disk_start() */
+
+uint32_t scribe_start(void);          /* returns the last step that the disk shows */
+int scribe_write(uint32_t *ret_step); /* takes the next step; returns 0 if a write was lost */
 
 #endif

@@ -25,8 +25,9 @@
 #define HAS_NEXT 1
 #define DEVICE_WRITES 2
 #define NO_INTERRUPT 1
-#define REQUEST_READ 0
-#define REQUEST_WRITE 1
+#define CAN_DISCARD (1U << 13)
+#define CAN_ZERO (1U << 14)
+#define SPINS 20000U /* before a request waits for the next tick */
 
 struct descriptor {
     uint32_t address, address_high, len;
@@ -42,20 +43,20 @@ struct ring {
 static volatile struct descriptor queue[2 * QUEUE_MAX] __attribute__((aligned(PAGE)));
 static volatile struct ring *available, *used;
 
-static volatile uint32_t header[4]; /* type, reserved, sector 0 */
+static volatile uint32_t header[4]; /* type, reserved, sector */
 static volatile char lines[PAGE] __attribute__((aligned(PAGE)));
 static volatile uint8_t status;
 static uint16_t port;
 static uint32_t written; /* the count in this guest's last successful write */
 
-void witness_start(void)
+void disk_start(void)
 {
     const uint16_t found = pci_find(DISK);
     if (!found)
         return;
     outb((uint16_t)(found + STATUS), 0);
     outb((uint16_t)(found + STATUS), STATUS_DRIVER);
-    outl((uint16_t)(found + FEATURES), 0);
+    outl((uint16_t)(found + FEATURES), CAN_DISCARD | CAN_ZERO);
     outw((uint16_t)(found + QUEUE_SELECT), 0);
     const uint32_t size = inw((uint16_t)(found + QUEUE_SIZE));
     if (size > QUEUE_MAX)
@@ -68,16 +69,18 @@ void witness_start(void)
     port = found;
 }
 
-/* Returns 1 if the request succeeded. It waits for as long as the storage takes. */
-static int transfer(uint32_t type)
+int disk_request(enum disk_request_type type, uint32_t sector, volatile void *data, uint32_t len)
 {
-    const uint16_t data_flags = type == REQUEST_READ ? HAS_NEXT | DEVICE_WRITES : HAS_NEXT;
+    const uint16_t data_flags = type == DISK_READ ? HAS_NEXT | DEVICE_WRITES : HAS_NEXT;
     header[0] = type;
+    header[2] = sector;
     queue[0] = (struct descriptor){(uint32_t)header, 0, sizeof header, HAS_NEXT, 1};
-    queue[1] = (struct descriptor){(uint32_t)lines, 0, PAGE, data_flags, 2};
+    queue[1] = (struct descriptor){(uint32_t)data, 0, len, data_flags, 2};
     queue[2] = (struct descriptor){(uint32_t)&status, 0, 1, DEVICE_WRITES, 0};
     available->index++; /* every entry of the ring is 0, the first descriptor */
     outw((uint16_t)(port + QUEUE_NOTIFY), 0);
+    for (uint32_t i = 0; i < SPINS && used->index != available->index; i++)
+        ;
     while (used->index != available->index)
         __asm__ volatile("hlt");
     forget_pages();
@@ -98,7 +101,7 @@ void witness_write(uint32_t boot_id)
 {
     char line[LINE];
     uint32_t at = 0, same = 0;
-    if (!port || !transfer(REQUEST_READ))
+    if (!port || !disk_request(DISK_READ, 0, lines, PAGE))
         return;
     while (at < PAGE && lines[at])
         at += LINE;
@@ -110,5 +113,5 @@ void witness_write(uint32_t boot_id)
     format_line(line, boot_id, written + 1);
     for (uint32_t i = 0; i < LINE; i++)
         lines[at + i] = line[i];
-    written += (uint32_t)transfer(REQUEST_WRITE);
+    written += (uint32_t)disk_request(DISK_WRITE, 0, lines, PAGE);
 }
