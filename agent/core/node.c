@@ -75,6 +75,7 @@ void node_free(struct node *node)
     news_done(&node->news);
     detail_parts_done(&node->detail_parts);
     sought_free(node->sought);
+    skein__unwanted_copies__free_unpacked(node->unwanted_copies, NULL);
     skein__bmc_turns__free_unpacked(node->bmc.turns, NULL);
     tally_done(&node->tally);
     plan_cache_done(&node->plans);

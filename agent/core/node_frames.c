@@ -356,6 +356,8 @@ void node_frame_received(struct node *node, struct step *s, const char *from,
             node_take_sought(node, s, frame->sought);
         break;
     case SKEIN__FRAME__KIND_UNWANTED_COPIES:
+        if (strcmp(from, node->leader) == 0)
+            node_take_unwanted_copies(node, frame->unwanted_copies);
         break;
     case SKEIN__FRAME__KIND_BMC_TURNS:
         if (strcmp(from, node->leader) == 0)

@@ -356,6 +356,7 @@ void node_observe_and_tell(struct node *node, struct step *s)
 {
     update_day_history(node);
     node_give_bmc_turns(node, s);
+    node_judge_kept_copies(node, s);
     uint64_t order_since;
     bool confirms_order = has_new_order(node, s, &order_since);
     if (node->observing == 0 && (s->now.mono >= node->observe_at || confirms_order)) {
@@ -367,6 +368,7 @@ void node_observe_and_tell(struct node *node, struct step *s)
             renew_sought(node, s);
         if (node->sought != NULL)
             job.sought = CODEC_COPY(node->sought);
+        job.unwanted = TAKE_PTR(node->unwanted_copies);
         job.bmc_turns = node_use_bmc_turns(node, s);
         node->seeking = node->to_seek;
         node->to_seek = false;

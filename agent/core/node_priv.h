@@ -74,6 +74,8 @@ struct node {
     uint64_t order_since;  /* the time of the last drain or maintenance order for this host */
     bool confirms_order;   /* the poll under way is the first since that order */
     struct node_bmc bmc;
+    Skein__UnwantedCopies *unwanted_copies; /* owned; for the next observation; NULL: none */
+    msec judge_copies_mono;                 /* when the leader next judges the kept copies */
     bool hypervisor_responds;
     bool hypervisor_busy; /* the last poll failed only because the first list of VMs is slow */
     bool poll_failed;     /* the last poll failed; false until the first poll ends */
@@ -127,6 +129,9 @@ void node_take_bmc_turns(struct node *node, const struct step *s, const Skein__B
 Skein__BmcTurns *node_use_bmc_turns(struct node *node, const struct step *s);
 /* Returns this round's turns, or NULL if the leader may be too old to give out any. */
 const Skein__BmcTurns *node_get_current_bmc_turns(const struct node *node, const struct step *s);
+
+void node_judge_kept_copies(struct node *node, struct step *s); /* does nothing unless it leads */
+void node_take_unwanted_copies(struct node *node, const Skein__UnwantedCopies *unwanted);
 
 /* What the planner says is sought; it is copied. */
 void node_take_sought(struct node *node, const struct step *s, const Skein__Sought *sought);

@@ -110,6 +110,7 @@ int guard_build_migrate(struct check *c, struct err *err)
     if (asked->how.zstd_level == 0)
         move->how.zstd_level = 0;
     move->handover = asked->handover;
+    move->keeps_copies = asked->keeps_copies;
     move->synchronous_writes = asked->synchronous_writes;
     move->loses_writes = asked->loses_writes;
     take_limits(c);
@@ -157,7 +158,7 @@ int guard_build_admit(struct check *c, struct err *err _unused_)
 }
 
 /* The ports come from root's configuration. A grant outlasts its migration, so it must be recent,
- * unless the VM is still arriving. */
+ * unless the VM or its disks are still arriving. */
 int guard_build_open_firewall(struct check *c, struct err *err)
 {
     const struct hv_move *asked = &c->asked->move;
@@ -168,7 +169,8 @@ int guard_build_open_firewall(struct check *c, struct err *err)
     if (llabs(c->wall - c->grant.granted_at) > OPEN_MAX_MS) {
         if (look(c, HV_LOOK, &seen, err) < 0)
             return -(int)err->code;
-        if (!seen.present || seen.state != SKEIN__VM_STATE__VM_INCOMING)
+        bool is_incoming = seen.present && seen.state == SKEIN__VM_STATE__VM_INCOMING;
+        if (!is_incoming && !seen.receives_disks)
             return err_set(err, ERR_CONFLICT, "VM %s is no longer arriving", move->vm);
     }
     uint32_t longest = migrate_is_postcopy(move->how.mode) ? OPEN_POSTCOPY_MAX_MS : OPEN_MAX_MS;

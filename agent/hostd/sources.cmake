@@ -93,6 +93,7 @@ take_sources(skein_hostd_shared skein_agent_core
     agent/core/sensors/curve.c
     agent/core/sensors/sensor.c
     agent/core/sensors/steady.c
+    agent/core/storage/difference.c
     agent/core/storage/disk_check.c
     agent/core/storage/disk_check_source.c
     agent/core/storage/disk_check_target.c
@@ -167,7 +168,10 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/host/storage/file_records.c
     agent/io/host/storage/files.c
     agent/io/host/storage/image.c
+    agent/io/host/storage/kept_copies.c
     agent/io/host/storage/mounts.c
+    agent/io/host/storage/patch_receiver.c
+    agent/io/host/storage/patch_target.c
     agent/io/host/storage/pool_records.c
     agent/io/host/storage/pool_storage.c
     agent/io/host/storage/sanlock.c
@@ -221,6 +225,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/host/examine.c
     agent/io/libvirt/host/host.c
     agent/io/libvirt/host/file_copy.c
+    agent/io/libvirt/host/file_patch.c
     agent/io/libvirt/host/file_window.c
     agent/io/libvirt/host/host_file.c
     agent/io/libvirt/host/offers.c
@@ -234,6 +239,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/migration/baseline.c
     agent/io/libvirt/migration/check.c
     agent/io/libvirt/migration/compare.c
+    agent/io/libvirt/migration/difference.c
     agent/io/libvirt/migration/edits.c
     agent/io/libvirt/migration/handover.c
     agent/io/libvirt/migration/move.c
@@ -258,10 +264,13 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/storage/disks_proof.c
     agent/io/libvirt/storage/disks_send.c
     agent/io/libvirt/storage/kept_disks.c
+    agent/io/libvirt/storage/kept_space.c
     agent/io/libvirt/storage/leftovers.c
     agent/io/libvirt/storage/leftovers_release.c
     agent/io/libvirt/storage/likeness.c
     agent/io/libvirt/storage/open_images.c
+    agent/io/libvirt/storage/overlay.c
+    agent/io/libvirt/storage/overlay_obstacles.c
     agent/io/libvirt/storage/rbd.c
     agent/io/libvirt/storage/rbd_watch.c
     agent/io/libvirt/storage/snapshot_files.c

@@ -43,7 +43,7 @@ static void as_domain(const char *text)
     disk_xml_parse(text, "vda", &disk, &err);
     disk_chains_parse(text, &chains, &err);
     rbd_disks_parse(text, &rbd, &err);
-    backup_xml_parse_hold_and_overlays(text, 1800000000000, &backup, &err);
+    backup_xml_parse_hold_and_overlays(text, 1800000000000, NULL, &backup, &err);
     replica_make(text, text, &replica, &err);
     xml_placement_read(text, "00000000-0000-4000-8000-000000000001", &placement, &err);
     xml_check_host_access(text, &host, NULL, &err);

@@ -72,12 +72,24 @@ static json_t *leftover_json(const char *host, const Skein__Leftover *l)
                      TIME_TEXT((msec)MIN(l->since_ms, (uint64_t)INT64_MAX)), "reason", l->reason);
 }
 
+static json_t *kept_copy_json(const struct api_context *c, const char *host,
+                              const Skein__KeptCopy *copy)
+{
+    const struct view_host *home = NULL;
+    const Skein__VmDetail *vm = view_vm(c->view, or_empty(copy->uuid), &home);
+    msec since = sat_signed(copy->since_ms);
+    return json_pack("{s:s, s:s?, s:s?, s:s?, s:s?, s:I, s:s, s:I}", "host", host, "vm",
+                     vm != NULL ? vm->name : NULL, "uuid", copy->uuid, "disk", copy->name, "path",
+                     copy->path, "size_mib", (json_int_t)sat_signed(copy->size_mib), "since",
+                     TIME_TEXT(since), "since_ms", (json_int_t)since);
+}
+
 /* Only the leader has current reports from all hosts. */
 json_t *api_show_leftovers(const struct api_context *c)
 {
     _cleanup_json_ json_t *sites = sites_read(api_settings(c));
     _cleanup_json_ json_t *shared = shared_file_names(c->view);
-    json_t *list = json_array();
+    json_t *list = json_array(), *copies = json_array();
     FOR_EACH_VIEW_HOST (host, c->view) {
         const Skein__HostCapability *cap = host->capability;
         const char *site = sites_of_host(sites, c->view, host->name);
@@ -92,6 +104,9 @@ json_t *api_show_leftovers(const struct api_context *c)
                 json_object_set_new(o, "release", release_json(c, host, l, shared));
             json_array_append_new(list, o);
         }
+        for (size_t k = 0; current && cap != NULL && k < cap->n_kept_copies; k++)
+            json_array_append_new(copies, kept_copy_json(c, host->name, cap->kept_copies[k]));
     }
-    return json_pack("{s:o, s:b}", "leftovers", list, "partial", !api_leads(c));
+    return json_pack("{s:o, s:o, s:b}", "leftovers", list, "kept_copies", copies, "partial",
+                     !api_leads(c));
 }

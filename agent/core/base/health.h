@@ -92,6 +92,9 @@
     X(POOL_FILLING, "warning", "a storage pool with thin disks is filling up",                     \
       "free space in the pool (see skein host show @ and skein leftovers), or move a VM to "       \
       "another host or pool")                                                                      \
+    X(OVERLAY_LEFT, "warning", "an interrupted move has left an overlay on a VM's disk",           \
+      "do not delete the overlay or redefine VM @; start the VM if it is shut off, or see \"An "   \
+      "overlay remains\" in the manual")                                                           \
     X(STORAGE_HUNG, "error", "a shared mount does not respond",                                    \
       "check the file server, and the network path to it from @")                                  \
     X(UPLINK_DOWN, "warning", "the uplink of a guest network is down",                             \

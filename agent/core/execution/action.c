@@ -123,6 +123,8 @@ static json_t *measured(const Skein__JournalRecord *r)
         json_object_set_new(o, "downtime_ms", json_integer(r->downtime_ms));
     if (r->has_transferred_mib)
         json_object_set_new(o, "mib", json_integer((json_int_t)r->transferred_mib));
+    if (r->has_saved_mib)
+        json_object_set_new(o, "saved_mib", json_integer(sat_signed(r->saved_mib)));
     return o;
 }
 
@@ -247,6 +249,8 @@ Skein__ActionReport action_report(const struct action *a, const struct step *s)
     report.downtime_ms = r->downtime_ms;
     report.has_transferred_mib = r->has_transferred_mib;
     report.transferred_mib = r->transferred_mib;
+    report.has_saved_mib = r->has_saved_mib;
+    report.saved_mib = r->saved_mib;
     if (a->has_sent_data)
         CODEC_SET(&report, setup_ms, (uint64_t)a->setup_ms);
     report.permit = r->permit != NULL ? r->permit->id : NULL;

@@ -169,6 +169,7 @@ static void looked(struct exec *e, struct action *a, struct step *s, const struc
     a->autostart = seen->autostart;
     a->record->has_paused = a->record->paused = hv_paused_by_user(seen);
     a->move.persistent = seen->persistent;
+    a->move.keeps_copies = storage_keeps_copies(s->conf->settings, vm);
     CODEC_SET(a->record, persistent, seen->persistent);
     view_find_way(e->view, &a->move);
     guest_check_prepare(e, a, s);
@@ -285,6 +286,7 @@ static void ask_reserve(struct exec *e, struct action *a, struct step *s)
     fresh.has_persistent = fresh.has_autostart = 1;
     fresh.persistent = a->move.persistent;
     fresh.autostart = a->autostart;
+    CODEC_SET(&fresh, keeps_copies, a->move.keeps_copies);
     fresh.home = (Skein__HostCapability *)view_find(e->view, s->conf->host)->capability;
     move_request_dest_reservation(a, s, &fresh, s->conf->source_addresses);
 }

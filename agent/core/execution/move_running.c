@@ -196,6 +196,8 @@ static void migrated(struct action *a, struct step *s, const struct hv_result *r
         r->has_downtime_ms = r->has_transferred_mib = 1;
         r->downtime_ms = result->stats.downtime_ms;
         r->transferred_mib = result->stats.transferred_mib;
+        r->saved_mib = result->stats.saved_mib;
+        r->has_saved_mib = r->saved_mib > 0;
     } else if (a->outcome.code == ERR_OK) {
         a->outcome = result->err;
     }
@@ -242,6 +244,8 @@ bool move_running_hv(struct exec *e, struct action *a, struct step *s,
             if (guard_key_update(e, a, s, 0))
                 climb(a, s);
             convergence_phase(&a->ladder, phase, sizeof phase);
+            if (a->progress.is_comparing)
+                snprintf(phase, sizeof phase, "comparing and sending the disks");
             if (a->progress.copy_stage == COPY_STAGE(WRITTEN))
                 snprintf(phase, sizeof phase, "verifying the copies");
             action_progress(e, a, s, phase);

@@ -507,7 +507,8 @@ void reserve_release(struct reserve *r, struct step *s, const char *from, uint64
 static void expired_seen(struct reserve *r, struct step *s, struct hold *h,
                          const struct hv_result *result)
 {
-    bool arriving = result->seen.present && result->seen.state == SKEIN__VM_STATE__VM_INCOMING;
+    bool arriving = result->seen.receives_disks ||
+                    (result->seen.present && result->seen.state == SKEIN__VM_STATE__VM_INCOMING);
     bool waits = h->record->handover && hv_paused_by_user(&result->seen) &&
                  s->now.mono - h->awaited_mono < HANDOVER_WINDOW;
     if (result->err.code != ERR_OK || arriving || waits) { /* not known, or still coming */

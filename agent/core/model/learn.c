@@ -43,6 +43,9 @@ static void add_plan(struct lessons *l, const struct plan *p)
         if (!measured || p->body->moves[i].how.mode == MIGRATE_OFFLINE ||
             p->body->moves[i].type != PLAN_MIGRATE || p->body->moves[i].how.rdma)
             continue;
+        /* Reading the disks took much of the time, which says nothing about the link. */
+        if (r->saved_mib > 0)
+            continue;
         ARRAY_APPEND(l->items, l->n, l->cap,
                      (struct lesson){.plan = p,
                                      .move = &p->body->moves[i],

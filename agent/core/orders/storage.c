@@ -34,6 +34,12 @@ enum storage_local storage_get_local_disk_rule(const struct settings *settings,
     return storage_parse_local_disk_rule(storage_get_vm_setting(settings, vm, STORAGE_LOCAL_KEY));
 }
 
+bool storage_keeps_copies(const struct settings *settings, const Skein__VmDetail *vm)
+{
+    return storage_keep_copies_setting_is_on(
+        storage_get_vm_setting(settings, vm, STORAGE_KEEP_COPIES_KEY));
+}
+
 bool storage_allows_migration_without_locks(const struct settings *settings,
                                             const struct admin *orders, const Skein__VmDetail *vm,
                                             msec wall)

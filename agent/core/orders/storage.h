@@ -15,6 +15,9 @@ const char *storage_get_vm_setting(const struct settings *settings, const Skein_
 enum storage_local storage_get_local_disk_rule(const struct settings *settings,
                                                const Skein__VmDetail *vm);
 
+/* Returns true if hosts keep copies of the VM's disks, and move the VM by difference. */
+bool storage_keeps_copies(const struct settings *settings, const Skein__VmDetail *vm);
+
 /* Returns true if storage.unlocked or an admin's exception lets the VM migrate without locks. */
 bool storage_allows_migration_without_locks(const struct settings *settings,
                                             const struct admin *orders, const Skein__VmDetail *vm,

@@ -64,6 +64,8 @@ static json_t *result_json(const struct plan_item *i)
     json_object_set_new(o, "transferred_mib",
                         r->has_transferred_mib ? json_integer((json_int_t)r->transferred_mib)
                                                : json_null());
+    if (r->has_saved_mib)
+        json_object_set_new(o, "saved_mib", json_integer(sat_signed(r->saved_mib)));
     bool measured = r->started_at_ms != 0 && r->ended_at_ms >= r->started_at_ms &&
                     plan_action_ended(plan_item_state(i));
     json_object_set_new(o, "duration_ms",

@@ -34,6 +34,7 @@ int cmd_health_check(int argc, char **argv);
 int cmd_why(int argc, char **argv);
 int cmd_hosts(int argc, char **argv);
 int cmd_vms(int argc, char **argv);
+int cmd_copies(int argc, char **argv);
 int cmd_leftovers(int argc, char **argv);
 int cmd_top(int argc, char **argv);
 int cmd_plan_list(int argc, char **argv);

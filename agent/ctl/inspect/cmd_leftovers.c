@@ -4,54 +4,10 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/inspect/host_files.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
-
-struct selection {
-    const char *site, *host, *vm;
-};
-
-static bool has_value(const json_t *file, const char *key, const char *wanted)
-{
-    return wanted == NULL || strcmp(text_or(file, key, ""), wanted) == 0;
-}
-
-static json_t *select_files(const json_t *all, const struct selection *s)
-{
-    json_t *list = json_array();
-    JSON_EACH (file, all)
-        if (has_value(file, "site", s->site) && has_value(file, "host", s->host) &&
-            (has_value(file, "vm", s->vm) || has_value(file, "uuid", s->vm)))
-            json_array_append(list, file);
-    return list;
-}
-
-/* Fails unless the route's list has an item with this name or UUID. */
-static int check_name(const struct cli *cli, const char *route, const char *list, const char *noun,
-                      const char *name, struct err *err)
-{
-    _cleanup_json_ json_t *doc = NULL;
-    if (name == NULL)
-        return 0;
-    if (cli_call(cli, route, NULL, &doc, err) < 0)
-        return -(int)err->code;
-    const json_t *items = json_object_get(doc, list);
-    if (name[0] != '\0' && (json_find_object_by_string(items, "name", name) != NULL ||
-                            json_find_object_by_string(items, "uuid", name) != NULL))
-        return 0;
-    return err_set(err, ERR_NOT_FOUND, "there is no %s \"%.64s\"; skein %s lists the %ss", noun,
-                   name, route + strlen("/v1/"), noun);
-}
-
-/* A misspelt name must not look like a site, host or VM without files. */
-static int check_selection(const struct cli *cli, const struct selection *s, struct err *err)
-{
-    if (check_name(cli, "/v1/status", "sites", "site", s->site, err) < 0 ||
-        check_name(cli, "/v1/hosts", "hosts", "host", s->host, err) < 0)
-        return -(int)err->code;
-    return check_name(cli, "/v1/vms", "vms", "VM", s->vm, err);
-}
 
 /* ---- tables ---- */
 
@@ -88,34 +44,6 @@ static json_t *planned_action(const json_t *file)
     return json_sprintf("keep: it cannot be released, because %s", text_or(file, "reason", "?"));
 }
 
-/* Records the result in the file's "deleted" and "error". */
-static void release_file(const struct cli *cli, const struct signer *signer, json_t *file, FILE *to)
-{
-    _cleanup_json_ json_t *answer = NULL;
-    _cleanup_(freep) char *route =
-        xasprintf("/v1/leftovers/release?host=%s", text_at(file, "host"));
-    struct err err;
-    json_t *command = json_pack("{s:s, s:s, s:s, s:s, s:I, s:s}", "type", "leftover-release",
-                                "host", text_at(file, "host"), "path", text_or(file, "path", ""),
-                                "uuid", text_or(file, "uuid", ""), "since_ms",
-                                (json_int_t)number_at(file, "release.since_ms"), "runs_on",
-                                text_at(file, "release.runs_on"));
-    bool deleted = sign_post(cli, signer, command, route, &answer, &err) == 0;
-    json_object_set_new(file, "deleted", json_boolean(deleted));
-    if (!deleted)
-        json_object_set_new(file, "error", json_string(err.msg));
-    /* The host continues after a timeout, and may still delete the file. */
-    bool is_unknown = !deleted && (err.code == ERR_TIMEOUT || err.code == ERR_UNKNOWN);
-    const char *failure =
-        is_unknown ? "outcome unknown (see skein leftovers) for" : "cannot release";
-    _cleanup_(freep) char *line =
-        xasprintf("%s: %s %s%s%s", text_at(file, "host"), deleted ? "deleted" : failure,
-                  text_or(file, "path", "?"), deleted ? "" : ": ", deleted ? "" : err.msg);
-    _cleanup_(freep) char *shown = text_escape(line);
-    fprintf(to, "%s\n", shown);
-    fflush(to);
-}
-
 static int release_files(const struct cli *cli, const struct sign_args *sign, json_t *list,
                          FILE *to, struct err *err)
 {
@@ -137,7 +65,8 @@ static int release_files(const struct cli *cli, const struct sign_args *sign, js
         return err_set(err, ERR_CANCELLED, "nothing was deleted");
     JSON_EACH (entry, list)
         if (can_release(entry))
-            release_file(cli, signer, entry, to);
+            host_files_delete(cli, signer, entry, number_at(entry, "release.since_ms"),
+                              text_at(entry, "release.runs_on"), to);
     return 0;
 }
 
@@ -204,7 +133,7 @@ static void show(const struct cli *cli, const json_t *doc)
 
 struct leftovers_args {
     struct sign_args sign;
-    struct selection s;
+    struct file_selection s;
     bool releases, dry_run;
 };
 
@@ -238,11 +167,7 @@ CLI_COMMAND(
         return rc;
     if (a.releases && !a.dry_run && !a.sign.yes && !isatty(STDIN_FILENO))
         return cli_usage(cli, "cannot ask for confirmation without a terminal; use --yes");
-    if (cli_call(cli, "/v1/leftovers", NULL, &doc, err) < 0)
-        return cli_failed(err);
-    json_object_set_new(doc, "leftovers", select_files(json_object_get(doc, "leftovers"), &a.s));
-    if (json_array_size(json_object_get(doc, "leftovers")) == 0 &&
-        check_selection(cli, &a.s, err) < 0)
+    if (host_files_fetch(cli, "leftovers", &a.s, &doc, err) < 0)
         return cli_failed(err);
     if (a.releases)
         return release(cli, &a.sign, a.dry_run, doc, err) < 0 ? cli_failed(err) : 0;

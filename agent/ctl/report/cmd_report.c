@@ -64,6 +64,7 @@ static const struct table_column columns[] = {
      .join = both},
     {"COPIED", .path = "transferred_mib", .unit = CELL_MIB, .other = "predicted.transferred_mib",
      .join = both},
+    {"NOT SENT", .path = "saved_mib", .unit = CELL_MIB, .optional = true},
     {"STARTED", .path = "started_at", .wide = true},
     {"ENDED", .path = "ended_at", .wide = true},
     {"EVIDENCE", .path = "evidence", .absent = "", .wide = true},

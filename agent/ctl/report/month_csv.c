@@ -29,6 +29,7 @@ static const struct column moves[] = {
     {"failure", "failure.kind"},
     {"cause", "failure.cause"},
     {"message", NULL},
+    {"saved_mib", NULL},
 };
 
 static const struct column days[] = {

@@ -41,7 +41,7 @@ static json_t *spread(struct figures *f)
 struct totals {
     json_t *states, *classes, *outcomes, *failures; /* owned by the answer */
     struct figures durations, downtimes, errors;
-    int64_t mib, moves, ended, succeeded, stopped, started;
+    int64_t mib, saved_mib, moves, ended, succeeded, stopped, started;
 };
 
 /* Returns true if the action has ended, including one that the leader cancelled as invalid. */
@@ -69,6 +69,8 @@ static void add_move(struct totals *m, const json_t *move)
         json_count_up(m->failures, text_at(move, "failure.kind"));
     if (number_at(move, "transferred_mib") != QUANTITY_UNKNOWN)
         m->mib = sat_add(m->mib, number_at(move, "transferred_mib"));
+    if (number_at(move, "saved_mib") != QUANTITY_UNKNOWN)
+        m->saved_mib = sat_add(m->saved_mib, number_at(move, "saved_mib"));
     if (succeeded) {
         m->stopped += json_path_equals(move, "type", "shutdown");
         m->stopped += json_path_equals(move, "type", "suspend");
@@ -247,6 +249,8 @@ json_t *month_plans(const char *month, const json_t *reports)
         (json_int_t)m.mib, "duration_ms", spread(&m.durations), "downtime_ms", spread(&m.downtimes),
         "prediction_error_pct", median(&m.errors), "success_pct",
         m.ended > 0 ? json_integer((json_int_t)(m.succeeded * 100 / m.ended)) : json_null());
+    if (m.saved_mib > 0)
+        json_put_integer(o, "saved_mib", m.saved_mib);
     json_put_integer(o, "stopped", m.stopped);
     json_put_integer(o, "started", m.started);
     free(m.durations.items);

@@ -7,7 +7,7 @@
 /* reports: of the month's plans. A new reference; what nobody measured is null.
  *
  * Of all actions: {month, plans, states: {STATE: n}, classes: {CLASS: n}, moves, outcomes: {STATE:
- * n}, failures: {KIND: n}, success_pct, transferred_mib, duration_ms: {median, longest},
+ * n}, failures: {KIND: n}, success_pct, transferred_mib, saved_mib, duration_ms: {median, longest},
  * downtime_ms: {median, longest}, prediction_error_pct: median of |measured - predicted| over
  * measured durations, causes: [{kind, cause, remedy, moves, last: ACTION}], actions: [ACTION]}; an
  * ACTION is a move of a report with its plan, class, policy and made_at, the oldest first.

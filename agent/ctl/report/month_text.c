@@ -29,6 +29,9 @@ static void put_plans(FILE *to, const json_t *o)
     fprintf(to, "pause     %s (median), longest %s\n", MS_TEXT(number_at(o, "downtime_ms.median")),
             MS_TEXT(number_at(o, "downtime_ms.longest")));
     fprintf(to, "copied    %s\n", MIB_TEXT(number_at(o, "transferred_mib")));
+    if (number_at(o, "saved_mib") > 0)
+        fprintf(to, "not sent  %s, which kept copies already had\n",
+                MIB_TEXT(number_at(o, "saved_mib")));
     if (number_at(o, "prediction_error_pct") != QUANTITY_UNKNOWN)
         fprintf(to, "predicted %lld %% off (median)\n",
                 (long long)number_at(o, "prediction_error_pct"));

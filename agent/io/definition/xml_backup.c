@@ -61,7 +61,7 @@ static uint64_t index_of(node_t layer)
     return xml_attr_number(layer, "index");
 }
 
-static bool has_added_overlay(node_t disk, uint64_t last_ignored)
+static bool has_added_overlay(node_t disk, uint64_t last_ignored, backup_xml_filter is_exempt)
 {
     /* Skip read-only disks, and transient disks, to which libvirt itself adds an overlay. */
     if (xml_child(disk, "readonly") != NULL || xml_child(disk, "transient") != NULL)
@@ -69,6 +69,9 @@ static bool has_added_overlay(node_t disk, uint64_t last_ignored)
     for (node_t layer = disk, below; (below = xml_child(layer, "backingStore")) != NULL;
          layer = below) {
         uint64_t index = index_of(layer), backing_index = index_of(below);
+        _xml_text_ path = xml_attr(xml_child(layer, "source"), "file");
+        if (is_exempt != NULL && is_exempt(path))
+            continue;
         if (backing_index != 0 && index >= backing_index && index > last_ignored)
             return true;
     }
@@ -98,17 +101,17 @@ static bool is_recorded(node_t record, node_t disk)
     return false;
 }
 
-static bool is_backed_up(node_t root, node_t disk, msec now)
+static bool is_backed_up(node_t root, node_t disk, msec now, backup_xml_filter is_exempt)
 {
     msec until;
     node_t record = find_metadata(root, LOCAL_OVERLAYS_URI);
-    if (has_added_overlay(disk, last_ignored_index(root, now)))
+    if (has_added_overlay(disk, last_ignored_index(root, now), is_exempt))
         return true;
     return is_recorded(record, disk) && read_until(record, &until) && until > now;
 }
 
-int backup_xml_parse_hold_and_overlays(const char *text, msec now, struct backup_xml *ret,
-                                       struct err *err)
+int backup_xml_parse_hold_and_overlays(const char *text, msec now, backup_xml_filter is_exempt,
+                                       struct backup_xml *ret, struct err *err)
 {
     _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;
     if (xml_parse("domain", text, "domain", &doc, err) < 0)
@@ -117,7 +120,7 @@ int backup_xml_parse_hold_and_overlays(const char *text, msec now, struct backup
     *ret = (struct backup_xml){0};
     read_hold(root, now, ret);
     foreach (disk, xml_child(root, "devices"), "disk")
-        if (ret->overlaid_disk == NULL && is_backed_up(root, disk, now))
+        if (ret->overlaid_disk == NULL && is_backed_up(root, disk, now, is_exempt))
             ret->overlaid_disk = xml_clean_attr(xml_child(disk, "target"), "dev");
     return 0;
 }
@@ -129,7 +132,8 @@ void backup_xml_done(struct backup_xml *b)
     *b = (struct backup_xml){0};
 }
 
-bool backup_xml_update_record(const char *live, const char *persistent, msec now, char **ret)
+bool backup_xml_update_record(const char *live, const char *persistent, msec now,
+                              backup_xml_filter is_exempt, char **ret)
 {
     _cleanup_(xmlFreeDocp) xmlDoc *live_doc = NULL, *persistent_doc = NULL;
     _cleanup_(buf_done) struct buf overlays = {0};
@@ -142,7 +146,7 @@ bool backup_xml_update_record(const char *live, const char *persistent, msec now
     bool is_complete = true;
     foreach (disk, xml_child(root, "devices"), "disk") {
         _cleanup_(freep) char *source = read_source(disk);
-        if (source == NULL || !is_backed_up(root, disk, now))
+        if (source == NULL || !is_backed_up(root, disk, now, is_exempt))
             continue;
         _cleanup_(freep) char *escaped = disk_xml_escape(source);
         buf_addf(&overlays, "<overlay source='%s'/>", escaped);

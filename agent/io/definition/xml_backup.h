@@ -23,13 +23,17 @@ struct backup_xml {
     char *overlaid_disk;
 };
 
+/* Returns true for an overlay that is known not to belong to a backup. The path may be NULL. */
+typedef bool (*backup_xml_filter)(const char *path);
+
 /* Parses the local hold and the backup overlays from domain XML. `now` is the wall-clock time. */
-int backup_xml_parse_hold_and_overlays(const char *text, msec now, struct backup_xml *ret,
-                                       struct err *err);
+int backup_xml_parse_hold_and_overlays(const char *text, msec now, backup_xml_filter is_exempt,
+                                       struct backup_xml *ret, struct err *err);
 void backup_xml_done(struct backup_xml *b);
 
 /* Compares the record in the persistent definition with the running VM's overlays. Returns true if
  * it must change, and sets *ret to the new element, or to NULL for none. The caller frees it. */
-bool backup_xml_update_record(const char *live, const char *persistent, msec now, char **ret);
+bool backup_xml_update_record(const char *live, const char *persistent, msec now,
+                              backup_xml_filter is_exempt, char **ret);
 
 #endif

@@ -168,17 +168,27 @@ int disk_chains_parse(const char *text, struct disk_chains *ret, struct err *err
     return 0;
 }
 
+static void layer_done(struct disk_layer *layer)
+{
+    free(layer->path);
+    free(layer->pool);
+    free(layer->volume);
+    free(layer->format);
+    free(layer->data_file);
+}
+
+void disk_chain_drop_top(struct disk_chain *chain)
+{
+    layer_done(&chain->layers[0]);
+    memmove(chain->layers, chain->layers + 1, --chain->n_layers * sizeof *chain->layers);
+}
+
 void disk_chains_done(struct disk_chains *chains)
 {
     for (size_t i = 0; i < chains->n; i++) {
         struct disk_chain *c = &chains->items[i];
-        for (size_t k = 0; k < c->n_layers; k++) {
-            free(c->layers[k].path);
-            free(c->layers[k].pool);
-            free(c->layers[k].volume);
-            free(c->layers[k].format);
-            free(c->layers[k].data_file);
-        }
+        for (size_t k = 0; k < c->n_layers; k++)
+            layer_done(&c->layers[k]);
         free(c->layers);
         free(c->target);
         free(c->secret_uuid);

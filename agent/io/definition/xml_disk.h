@@ -49,6 +49,9 @@ const struct disk_chain *disk_chains_find_other_disk_using_path(const struct dis
 /* Appends a layer that only the image header names. format may be NULL. */
 void disk_chain_append(struct disk_chain *chain, const char *path, const char *format);
 
+/* Removes the top layer of a chain that has several. */
+void disk_chain_drop_top(struct disk_chain *chain);
+
 /* Escapes text for XML content or an attribute value. The caller frees the result. */
 char *disk_xml_escape(const char *text);
 

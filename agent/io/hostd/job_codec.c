@@ -58,6 +58,7 @@ static const struct binding job_binding[] = {
     {BIND_AS("arrived", hv_job, move.arrived)},
     {BIND_AS("copy_stage", hv_job, move.copy_stage),
      .n_values = SKEIN__COPY_STAGE__COPY_ARRIVED + 1},
+    {BIND_AS("keeps_copies", hv_job, move.keeps_copies)},
     {BIND_AS("synchronous_writes", hv_job, move.synchronous_writes)},
     {BIND_AS("loses_writes", hv_job, move.loses_writes)},
     {BIND_AS("bandwidth_mib_s", hv_job, move.bandwidth_mib_s)},
@@ -76,6 +77,7 @@ static const struct binding job_binding[] = {
     {BIND(hv_job, facts)},
     {BIND(hv_job, proof)},
     {BIND(hv_job, sought)},
+    {BIND(hv_job, unwanted)},
     {BIND(hv_job, sensors)},
     {BIND(hv_job, bmc_turns)},
     {BIND(hv_job, action)},
@@ -341,6 +343,7 @@ static const struct binding seen_binding[] = {
     {BIND(hv_seen, transfer_pending)},
     {BIND(hv_seen, reason)},
     {BIND(hv_seen, awaits_proof)},
+    {BIND(hv_seen, receives_disks)},
     {0},
 };
 
@@ -359,6 +362,7 @@ static const struct binding progress_binding[] = {
     {BIND(hv_progress, throttle_percent)},
     {BIND(hv_progress, copy_stage), .n_values = SKEIN__COPY_STAGE__COPY_ARRIVED + 1},
     {BIND(hv_progress, checked_bytes)},
+    {BIND(hv_progress, is_comparing)},
     {0},
 };
 
@@ -366,6 +370,7 @@ static const struct binding stats_binding[] = {
     {BIND(hv_stats, downtime_ms)},
     {BIND(hv_stats, transferred_mib)},
     {BIND(hv_stats, elapsed_ms)},
+    {BIND(hv_stats, saved_mib)},
     {0},
 };
 

@@ -36,10 +36,12 @@ struct observer; /* observe/observer.h: what is kept from one observation to the
 /* The files that a migration uploads itself (host/file_copy.h). */
 struct libvirt_uploads {
     bool is_copying;
-    uint64_t expected_bytes, sent_bytes; /* without holes */
-    msec began;                          /* monotonic; 0: not yet */
-    uint32_t limit_mib_s;                /* 0: none */
-    int64_t next_ns;                     /* monotonic; when the limit allows more data */
+    bool is_comparing; /* only the blocks that differ are sent (host/file_patch.h) */
+    uint64_t expected_bytes, done_bytes; /* of the current pass over the files, without holes */
+    uint64_t sent_bytes;
+    msec began;           /* monotonic; 0: not yet */
+    uint32_t limit_mib_s; /* 0: none */
+    int64_t next_ns;      /* monotonic; when the limit allows more data */
 
     Skein__CopyStage stage;  /* of which a proof is needed (storage/disks_proof.h) */
     uint64_t checked_bytes;  /* read for the originals' checksums */

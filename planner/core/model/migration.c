@@ -488,3 +488,16 @@ bool migration_qemu_allocates_sparse_holes(const char *version)
 {
     return defect_is_in_version(QEMU_MIRROR_ALLOCATES_HOLES, version);
 }
+
+const char *migration_find_difference_obstacle(const struct migration_choice *how)
+{
+    if (how->storage != MIGRATE_STORAGE_ALL)
+        return "only the top layers are copied";
+    /* Only QEMU's traffic is shaped, and the paths may be mapped. */
+    if (how->between_sites)
+        return "it moves to another site";
+    /* The destination's file may be the original itself, on storage not known to be shared. */
+    if (inventory_has(how->accepted, ITEM_DESTINATION_FILES))
+        return "files on the destination may be overwritten";
+    return NULL;
+}

@@ -159,4 +159,7 @@ json_t *migration_request(const struct migration_choice *c);
  * disk has discard='unmap' (QEMU commit d05ae948). `version` is like "9.1.0", or NULL. */
 bool migration_qemu_allocates_sparse_holes(const char *version);
 
+/* Returns why this way needs a full mirror of a running VM's disks, or NULL. */
+const char *migration_find_difference_obstacle(const struct migration_choice *how);
+
 #endif

@@ -10,6 +10,9 @@ static const char *const local_names[] = {[STORAGE_LOCAL_STAY] = "stay",
                                           [STORAGE_LOCAL_POWER] = "power",
                                           [STORAGE_LOCAL_ALWAYS] = "always"};
 
+static const char *const on_words[] = {"on", "yes", "true", NULL};
+static const char *const off_words[] = {"off", "no", "false", NULL};
+
 static enum storage_local find_local(const char *text)
 {
     for (size_t i = STORAGE_LOCAL_STAY; i < ARRAY_SIZE(local_names); i++)
@@ -31,6 +34,18 @@ bool storage_unlocked_setting_is_allow(const char *text)
     return text != NULL && strcasecmp(text, "allow") == 0;
 }
 
+static bool is_any_of(const char *text, const char *const *words)
+{
+    while (*words != NULL && strcasecmp(text, *words) != 0)
+        words++;
+    return *words != NULL;
+}
+
+bool storage_keep_copies_setting_is_on(const char *text)
+{
+    return text == NULL || is_any_of(text, on_words);
+}
+
 const char *storage_local_disk_rule_to_string(enum storage_local rule)
 {
     return local_names[rule];
@@ -38,7 +53,8 @@ const char *storage_local_disk_rule_to_string(enum storage_local rule)
 
 bool storage_is_setting_key(const char *key)
 {
-    return strcmp(key, STORAGE_LOCAL_KEY) == 0 || strcmp(key, STORAGE_UNLOCKED_KEY) == 0;
+    return strcmp(key, STORAGE_LOCAL_KEY) == 0 || strcmp(key, STORAGE_UNLOCKED_KEY) == 0 ||
+           strcmp(key, STORAGE_KEEP_COPIES_KEY) == 0;
 }
 
 int storage_validate_setting_value(const char *key, const char *text, struct err *err)
@@ -46,6 +62,9 @@ int storage_validate_setting_value(const char *key, const char *text, struct err
     if (strcmp(key, STORAGE_LOCAL_KEY) == 0) {
         if (find_local(text) == STORAGE_LOCAL_UNSET)
             return err_set(err, ERR_INVALID, "%s: expected stay, drain, power or always", key);
+    } else if (strcmp(key, STORAGE_KEEP_COPIES_KEY) == 0) {
+        if (!is_any_of(text, on_words) && !is_any_of(text, off_words))
+            return err_set(err, ERR_INVALID, "%s: expected on or off", key);
     } else if (!storage_unlocked_setting_is_allow(text) && strcasecmp(text, "refuse") != 0) {
         return err_set(err, ERR_INVALID, "%s: expected refuse or allow", key);
     }

@@ -1,4 +1,4 @@
-/* storage_rule.h - the two cluster settings that decide which VMs may migrate with their storage.
+/* storage_rule.h - the cluster settings that decide whether and how VMs migrate with their storage.
  * Pure. A VM tag with the name of a setting overrides that setting for the VM.
  * The planner and the hosts of a migration both use these functions. */
 #ifndef SKEIN_PLANNER_CORE_MODEL_STORAGE_RULE_H
@@ -11,6 +11,7 @@
 
 #define STORAGE_LOCAL_KEY "storage.local"
 #define STORAGE_UNLOCKED_KEY "storage.unlocked"
+#define STORAGE_KEEP_COPIES_KEY "storage.keep_copies"
 
 /* The commands that error messages suggest for changing these settings. */
 #define STORAGE_COMMAND_DRAIN "skein config set " STORAGE_LOCAL_KEY " drain"
@@ -32,8 +33,11 @@ bool storage_unlocked_setting_is_allow(const char *text); /* true for "allow" */
 const char *
 storage_local_disk_rule_to_string(enum storage_local rule); /* NULL if the rule is not set */
 
+/* Returns true if the text is NULL or means "on". An unknown word means "off". */
+bool storage_keep_copies_setting_is_on(const char *text);
+
 bool storage_is_setting_key(const char *key);
-/* Validates the value of one of the two settings. The error message lists the valid values. */
+/* Validates the value of one of these settings. The error message lists the valid values. */
 int storage_validate_setting_value(const char *key, const char *text, struct err *err);
 
 /* The facts about a plan to which storage.local is applied. The setting does not apply if a user

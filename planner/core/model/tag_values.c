@@ -122,6 +122,7 @@ static const struct known_tag {
     {TAG_SENSOR_OUTLET, TAG_HOST, check_sensor},
     {TAG_SENSOR_WATTS, TAG_HOST, check_sensor},
     {TAG_SENSORS_IGNORE, TAG_HOST, NULL},
+    {STORAGE_KEEP_COPIES_KEY, TAG_VM, storage_validate_setting_value},
     {STORAGE_LOCAL_KEY, TAG_VM, storage_validate_setting_value},
     {STORAGE_UNLOCKED_KEY, TAG_VM, storage_validate_setting_value},
     {WAY_TAG, TAG_VM, check_migration},

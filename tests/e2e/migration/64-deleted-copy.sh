@@ -16,6 +16,7 @@ set -eu
 
 IMAGES=/var/lib/libvirt/images
 agents_of_own 2
+skein_on hv1 config set storage.keep_copies off $(as admin) >/dev/null # a full mirror lasts long enough to interfere
 
 on() { lab exec "$1" sh -ec "cd $IMAGES; $2"; }
 ask() { skein_on hv1 migrate -o json "$@" $(as operator) >"$WORK/asked"; }

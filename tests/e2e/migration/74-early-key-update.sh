@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# With the default settings, a q35 guest with two cores and its local disk survive a TLS key update on each connection.
+# With the default migration settings, a q35 guest with two cores and its local disk survive a TLS key update on each connection.
 #
 # A preloaded library brings the update forward. The hosts have no migration address, so they find each other by name.
 #
 # needs: lab
 # duration: 30
+# shellcheck disable=SC2046 # `as` prints several words
 set -eu
 export SKEIN_LAB_QEMU_ROOT=1 # the stand-ins for QEMU and its files need root
 . "$(dirname "$0")/../lib/lib.sh"
@@ -22,6 +23,8 @@ for host in hv1 hv2; do
 done
 check "libvirt has no migration address" omits migration_host lab exec hv2 cat /etc/libvirt/qemu.conf
 
+skein_on hv1 config set storage.keep_copies off $(as admin) >/dev/null # QEMU must carry the whole disk
+
 # Above 256 MiB, a guest gets the migration settings of a large VM.
 lab guest add db --host hv1 --machine q35 --memory 320 --wset 64
 head -c 32M /dev/urandom | tee "$WORK/disk" | lab exec hv1 dd of=$DISK bs=1M status=none
@@ -30,7 +33,6 @@ virsh_on hv1 attach-disk db $DISK vdb --live --config --driver qemu --subdriver 
 is_ready() { skein_on hv1 vm list -o json | jq -e 'any(.vms[]; .local_disk_mib >= 32)' && beats_on db; }
 migrates() {
     ask_for db hv2 hv1 --copy-storage && wait_until 20 plan_waits hv1 || return 1
-    # shellcheck disable=SC2046 # several options
     skein_on hv1 plan approve "$(<"$WORK/plan")" --yes $(as approver) && wait_until 60 plan_is "$(<"$WORK/plan")" SUCCEEDED hv1
 }
 reports() { skein_on hv1 report "$(<"$WORK/plan")" -o json | jq -e ".moves[0] | debug | $1"; }

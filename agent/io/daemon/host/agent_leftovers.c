@@ -1,11 +1,13 @@
 /* agent_leftovers.c - POST /v1/leftovers/release: this host verifies a user's command, and deletes
- * one kept source disk. libvirt/storage/leftovers_release.c decides whether that is safe. */
+ * one kept source disk or kept copy. libvirt/storage/leftovers_release.c decides whether that is
+ * safe. */
 
 #include "agent/core/api/api.h"
 #include "agent/core/orders/command_schema.h"
 #include "agent/io/daemon/agent_priv.h"
 #include "agent/io/effects/jobs.h"
 #include "agent/io/host/storage/file_records.h"
+#include "agent/io/host/storage/kept_copies.h"
 #include "agent/io/http/json.h"
 #include "proto/base/clock.h"
 
@@ -32,8 +34,9 @@ static int start(struct agent *a, const Skein__ApiCall *call, struct err *err)
         return -(int)err->code;
     if (!node_knows_host(a->node, r.runs_on))
         return err_set(err, ERR_NOT_FOUND, "%s does not know the host %s", conf->host, r.runs_on);
-    if (!hostd_is_connected() &&
-        !file_record_get(r.path, &file)) /* skein-hostd, if used, checks the record itself */
+    /* skein-hostd, if used, checks the record itself. A kept copy has none. */
+    bool needs_record = !hostd_is_connected() && !kept_copies_has_path(r.path);
+    if (needs_record && !file_record_get(r.path, &file))
         return err_set(err, ERR_NOT_FOUND, "%s has no leftover file %s; try: skein leftovers",
                        conf->host, r.path);
     if (a->release.token != 0)

@@ -7,26 +7,60 @@
 
 #include "proto/base/util.h"
 
+#define READ_BYTES (16 * CHECKSUM_BLOCK_BYTES)
+#define ALIGNMENT ((size_t)4096) /* of buffers and lengths, for O_DIRECT */
+
+static bool is_zero(const uint8_t *data, size_t length)
+{
+    return data[0] == 0 && memcmp(data, data + 1, length - 1) == 0;
+}
+
+bool checksum_is_zero(const uint8_t sum[HASH_SIZE])
+{
+    return is_zero(sum, HASH_SIZE);
+}
+
 /* Returns the offset of the next block that may hold data. A block device reports no holes. */
-static uint64_t skip_holes(int fd, uint64_t offset, uint64_t size)
+static uint64_t skip_holes(int fd, uint64_t offset, uint64_t end)
 {
     off_t data = lseek(fd, (off_t)offset, SEEK_DATA);
     if (data < 0)
-        return errno == ENXIO ? size : offset;
+        return errno == ENXIO ? end : offset;
     return MAX(offset, (uint64_t)data - (uint64_t)data % CHECKSUM_BLOCK_BYTES);
 }
 
-static int read_block(int fd, uint8_t *buffer, struct checksum_block *block, struct err *err)
+static int read_exactly(int fd, uint8_t *buffer, size_t length, uint64_t offset, struct err *err)
 {
-    for (size_t done = 0; done < block->length;) {
-        ssize_t n = pread(fd, buffer + done, block->length - done, (off_t)(block->offset + done));
+    size_t aligned = (length + ALIGNMENT - 1) / ALIGNMENT * ALIGNMENT;
+    for (size_t done = 0; done < length;) {
+        ssize_t n = pread(fd, buffer + done, aligned - done, (off_t)(offset + done));
         if (n <= 0)
             return err_set(err, ERR_IO, "%s", n < 0 ? strerror(errno) : "the file has shrunk");
         done += (size_t)n;
     }
-    block->is_zero = buffer[0] == 0 && memcmp(buffer, buffer + 1, block->length - 1) == 0;
-    if (!block->is_zero)
-        hash_sha256(buffer, block->length, block->sum);
+    return 0;
+}
+
+int checksum_read(int fd, uint64_t offset, uint64_t end, checksum_visit visit, void *arg,
+                  struct err *err)
+{
+    _cleanup_(freep) uint8_t *memory = xmalloc(READ_BYTES + ALIGNMENT);
+    uint8_t *buffer = memory + (ALIGNMENT - (uintptr_t)memory % ALIGNMENT);
+    for (offset = skip_holes(fd, offset, end); offset < end;) {
+        size_t length = MIN(end - offset, READ_BYTES);
+        if (read_exactly(fd, buffer, length, offset, err) < 0)
+            return -(int)err->code;
+        for (size_t at = 0; at < length; at += CHECKSUM_BLOCK_BYTES) {
+            struct checksum_block block = {.offset = offset + at,
+                                           .length = MIN(length - at, CHECKSUM_BLOCK_BYTES),
+                                           .data = buffer + at};
+            if (!is_zero(block.data, block.length))
+                hash_sha256(block.data, block.length, block.sum);
+            if (!visit(&block, arg))
+                return err_set(err, ERR_CANCELLED, "the checksum was cancelled");
+        }
+        offset = skip_holes(fd, offset + length, end);
+    }
     return 0;
 }
 
@@ -36,38 +70,52 @@ static void add_number(struct hash_run *whole, uint64_t number)
     hash_more(whole, &bytes, sizeof bytes);
 }
 
-static int add_blocks(int fd, uint64_t size, checksum_visit visit, void *arg,
-                      struct hash_run *whole, struct err *err)
+struct hash_run *checksum_begin(uint64_t size)
 {
-    _cleanup_(freep) uint8_t *buffer = xmalloc(CHECKSUM_BLOCK_BYTES);
-    for (uint64_t offset = skip_holes(fd, 0, size); offset < size;) {
-        struct checksum_block block = {.offset = offset,
-                                       .length = MIN(size - offset, CHECKSUM_BLOCK_BYTES)};
-        if (read_block(fd, buffer, &block, err) < 0)
-            return -(int)err->code;
-        if (!visit(&block, arg))
-            return err_set(err, ERR_CANCELLED, "the checksum was cancelled");
-        if (!block.is_zero) {
-            add_number(whole, offset);
-            hash_more(whole, block.sum, sizeof block.sum);
-        }
-        offset = skip_holes(fd, offset + block.length, size);
-    }
-    return 0;
+    struct hash_run *whole = hash_begin("skein.blocks/1");
+    add_number(whole, size);
+    return whole;
+}
+
+void checksum_add(struct hash_run *whole, uint64_t offset, const uint8_t sum[HASH_SIZE])
+{
+    if (checksum_is_zero(sum))
+        return;
+    add_number(whole, offset);
+    hash_more(whole, sum, HASH_SIZE);
+}
+
+void checksum_end(struct hash_run *whole, char ret[HASH_HEX_SIZE])
+{
+    uint8_t sum[HASH_SIZE];
+    hash_done(whole, sum);
+    hash_hex(sum, ret);
+}
+
+struct computation {
+    struct hash_run *whole;
+    checksum_visit visit;
+    void *arg;
+};
+
+static bool add_block(const struct checksum_block *block, void *arg)
+{
+    const struct computation *c = arg;
+    checksum_add(c->whole, block->offset, block->sum);
+    return c->visit(block, c->arg);
 }
 
 int checksum_compute(int fd, checksum_visit visit, void *arg, char ret[HASH_HEX_SIZE],
                      struct err *err)
 {
-    uint8_t sum[HASH_SIZE];
+    char checksum[HASH_HEX_SIZE];
     off_t size = lseek(fd, 0, SEEK_END);
     if (size < 0)
         return err_set(err, ERR_IO, "%s", strerror(errno));
-    struct hash_run *whole = hash_begin("skein.blocks/1");
-    add_number(whole, (uint64_t)size);
-    int rc = add_blocks(fd, (uint64_t)size, visit, arg, whole, err);
-    hash_done(whole, sum);
+    struct computation c = {checksum_begin((uint64_t)size), visit, arg};
+    int rc = checksum_read(fd, 0, (uint64_t)size, add_block, &c, err);
+    checksum_end(c.whole, checksum);
     if (rc == 0)
-        hash_hex(sum, ret);
+        memcpy(ret, checksum, sizeof checksum);
     return rc;
 }

@@ -1,4 +1,4 @@
-/* checksum.h - checksums of a file or logical volume, which two hosts compare after a copy.
+/* checksum.h - checksums of a file or logical volume, which two hosts compare.
  *
  * Each block has its own SHA-256, and the checksum of the whole covers the size and the blocks'
  * offsets and checksums. A block of zeros counts as a hole, because file systems differ in where
@@ -9,19 +9,37 @@
 #include "proto/base/err.h"
 #include "proto/base/hash.h"
 
-#define CHECKSUM_BLOCK_BYTES ((size_t)1 << 20)
+#define CHECKSUM_BLOCK_BYTES ((size_t)64 << 10) /* the default cluster size of qcow2 */
 
 struct checksum_block {
     uint64_t offset;
-    size_t length; /* only the last block is short */
-    bool is_zero;  /* if so, `sum` is not set */
-    uint8_t sum[HASH_SIZE];
+    size_t length;          /* only the last block is short */
+    const uint8_t *data;    /* valid during the visit */
+    uint8_t sum[HASH_SIZE]; /* all zeros for a block of zeros */
 };
 
-/* Receives each block that was read, in order. Holes are not read. Returns false to stop. */
+static inline uint64_t checksum_count_blocks(uint64_t size)
+{
+    return (size + CHECKSUM_BLOCK_BYTES - 1) / CHECKSUM_BLOCK_BYTES;
+}
+
+/* Returns true for the checksum of a block of zeros. */
+bool checksum_is_zero(const uint8_t sum[HASH_SIZE]);
+
+/* Receives each block that was read, in order. Most holes are not read. Returns false to stop. */
 typedef bool (*checksum_visit)(const struct checksum_block *block, void *arg);
 
-/* Reads an open file or block device. Returns ERR_CANCELLED if `visit` stops it. */
+/* Reads a range that begins at a block, and ends at a block or at the end of the file. The
+ * descriptor may use O_DIRECT. Returns ERR_CANCELLED if `visit` stops it. */
+int checksum_read(int fd, uint64_t offset, uint64_t end, checksum_visit visit, void *arg,
+                  struct err *err);
+
+/* These build the checksum of the whole from the blocks' checksums, in ascending order. */
+struct hash_run *checksum_begin(uint64_t size);
+void checksum_add(struct hash_run *whole, uint64_t offset, const uint8_t sum[HASH_SIZE]);
+void checksum_end(struct hash_run *whole, char ret[HASH_HEX_SIZE]);
+
+/* Reads a whole file or block device in the same way, and returns its checksum. */
 int checksum_compute(int fd, checksum_visit visit, void *arg, char ret[HASH_HEX_SIZE],
                      struct err *err);
 

@@ -14,6 +14,7 @@
 #include "agent/io/host/storage/checksum.h"
 #include "agent/io/host/storage/file_records.h"
 #include "agent/io/host/storage/mounts.h"
+#include "agent/io/host/storage/patch_receiver.h"
 #include "agent/io/host/storage/truncation.h"
 #include "proto/base/clock.h"
 #include "proto/base/fd.h"
@@ -30,9 +31,10 @@
 #define FOLLOW_STEP_BLOCKS 2048 /* of 512 bytes; the least growth that calls for new samples */
 
 struct copy {
-    struct file_record file; /* sealed, and with a checksum, once an uploaded file has been read */
+    /* An uploaded file has a checksum once it has been read, and is sealed unless QEMU follows. */
+    struct file_record file;
     char original[512];
-    bool is_uploaded, has_old_data;
+    bool is_uploaded, is_patched, is_mirrored, has_old_data;
     struct truncation_watch watch;
     bool is_followed; /* QEMU writes to it, on a local file system */
     int64_t blocks;   /* allocated when follow() last checked it */
@@ -73,10 +75,11 @@ void copy_proof_open(const char *state_dir)
 
 static json_t *copy_to_json(const struct copy *c)
 {
-    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:b, s:I}", "path", c->file.path,
-                     "original", c->original, "identity", c->file.identity, "version",
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:b, s:b, s:b, s:I}", "path",
+                     c->file.path, "original", c->original, "identity", c->file.identity, "version",
                      c->file.version, "checksum", c->file.checksum, "uploaded", c->is_uploaded,
-                     "old_data", c->has_old_data, "header", c->watch.has_header, "size",
+                     "patched", c->is_patched, "mirrored", c->is_mirrored, "old_data",
+                     c->has_old_data, "header", c->watch.has_header, "size",
                      (json_int_t)c->watch.size);
 }
 
@@ -89,6 +92,8 @@ static void copy_from_json(const json_t *o, struct copy *c)
     snprintf(f->checksum, sizeof f->checksum, "%s", or_empty(text_at(o, "checksum")));
     snprintf(c->original, sizeof c->original, "%s", or_empty(text_at(o, "original")));
     c->is_uploaded = json_path_is_true(o, "uploaded");
+    c->is_patched = json_path_is_true(o, "patched");
+    c->is_mirrored = json_path_is_true(o, "mirrored");
     c->has_old_data = json_path_is_true(o, "old_data");
     c->watch.has_header = json_path_is_true(o, "header");
     c->watch.size = (uint64_t)json_integer_value(json_object_get(o, "size"));
@@ -165,8 +170,16 @@ static void call_truncation_check(void *data)
     call->is_truncated = fd >= 0 && truncation_check(&call->watch, fd);
 }
 
+/* Patches may shrink the file and punch holes, and their receiver watches for other writers. */
+static bool is_being_patched(const struct copy *c)
+{
+    return c->is_patched && c->file.checksum[0] == '\0';
+}
+
 static bool is_truncated(struct copy *c)
 {
+    if (is_being_patched(c))
+        return false;
     _cleanup_(freep) char *mounts = probe_mounts();
     struct truncation_call call = {.watch = c->watch};
     memcpy(call.path, c->file.path, sizeof call.path);
@@ -213,7 +226,7 @@ static bool start_thread(struct list *l, void *(*run)(void *work))
 static void follow_copy(struct list *l, struct copy *c)
 {
     struct stat st;
-    if (!c->is_followed || stat(c->file.path, &st) < 0)
+    if (!c->is_followed || is_being_patched(c) || stat(c->file.path, &st) < 0)
         return;
     int64_t step = MAX(c->blocks / TRUNCATION_SAMPLES, (int64_t)FOLLOW_STEP_BLOCKS);
     if (st.st_blocks >= c->blocks && st.st_blocks - c->blocks < step)
@@ -254,9 +267,11 @@ int copy_proof_expect(const char *uuid, const struct expected_copy *copies, size
             return -(int)err->code;
         snprintf(c->original, sizeof c->original, "%s", copies[i].original);
         c->is_uploaded = copies[i].is_uploaded;
+        c->is_patched = copies[i].is_patched;
+        c->is_mirrored = copies[i].is_mirrored;
         c->has_old_data = copies[i].has_old_data;
         c->watch.has_header = copies[i].has_header;
-        c->is_followed = !c->is_uploaded && !probe_is_shared(or_empty(mounts), c->file.path);
+        c->is_followed = c->is_mirrored && !probe_is_shared(or_empty(mounts), c->file.path);
         needs_following = needs_following || c->is_followed;
         is_truncated(c); /* takes the first samples */
     }
@@ -283,10 +298,13 @@ static void examine(struct list *l, bool has_started, Skein__CopyProof *proof)
     const char *lost = NULL, *silent = NULL, *written = NULL;
     for (struct copy *c = l->copies; c < l->copies + l->n; c++) {
         enum file_state state = file_record_state(&c->file, NULL);
+        struct err failure;
         if (state == FILE_GONE)
             lost = c->file.path;
         else if (state == FILE_UNKNOWN)
             silent = c->file.path;
+        else if (is_being_patched(c) && patch_receiver_poll(c->file.path, &failure) < 0)
+            note_damage(l, c, failure.msg);
         else if (is_truncated(c) && file_record_state(&c->file, NULL) != FILE_GONE)
             note_damage(l, c, "was truncated");
         else if (state == FILE_MODIFIED && has_started)
@@ -333,6 +351,8 @@ static int sync_directory(const char *path)
  * Returns ERR_IO if the storage has failed. */
 static int sync_and_read(struct work *w, struct copy *c, struct err *err)
 {
+    if (is_being_patched(c)) /* without a result, the whole file is read below */
+        patch_receiver_get_checksum(&c->file);
     _cleanup_(closep) int fd = open(c->file.path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0)
         return err_set(err, ERR_DENIED, "cannot open %s: %s", c->file.path, strerror(errno));
@@ -357,6 +377,8 @@ static void *run_work(void *arg)
         struct copy copy = l->copies[i];
         pthread_mutex_unlock(&l->lock);
         sync_and_read(w, &copy, &err);
+        if (copy.is_mirrored)
+            copy.file.version[0] = '\0';
         pthread_mutex_lock(&l->lock);
         if (!is_current(w))
             break;

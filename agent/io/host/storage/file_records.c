@@ -144,6 +144,8 @@ static bool parse_record(const json_t *o, struct file_record *r)
     *r = (struct file_record){.obsolete = json_is_true(json_object_get(o, "obsolete")),
                               .in_progress = json_is_true(json_object_get(o, "in_progress")),
                               .is_verbatim = json_is_true(json_object_get(o, "verbatim")),
+                              .is_reusable = json_is_true(json_object_get(o, "reusable")),
+                              .is_merged = json_is_true(json_object_get(o, "merged")),
                               .obsolete_since = clock_wall(),
                               .since = json_integer_value(json_object_get(o, "since_ms"))};
     if (!copy_text(o, "kind", kind, sizeof kind))
@@ -174,12 +176,14 @@ static int save(struct err *err)
     for (const struct file_record *r = records; r < records + n_records; r++)
         json_array_append_new(
             list,
-            json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:s, s:I, s:s*, s:b, s:s*}", "path",
-                      r->path, "uuid", r->uuid, "vm", r->vm, "kind", kind_names[r->kind],
-                      "identity", r->identity, "version", r->version, "obsolete", r->obsolete,
-                      "in_progress", r->in_progress, "keep", r->keep, "since_ms",
-                      (json_int_t)r->since, "copy", r->copy[0] != '\0' ? r->copy : NULL, "verbatim",
-                      r->is_verbatim, "checksum", r->checksum[0] != '\0' ? r->checksum : NULL));
+            json_pack(
+                "{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:s, s:I, s:s*, s:b, s:s*, s:b, s:b}",
+                "path", r->path, "uuid", r->uuid, "vm", r->vm, "kind", kind_names[r->kind],
+                "identity", r->identity, "version", r->version, "obsolete", r->obsolete,
+                "in_progress", r->in_progress, "keep", r->keep, "since_ms", (json_int_t)r->since,
+                "copy", r->copy[0] != '\0' ? r->copy : NULL, "verbatim", r->is_verbatim, "checksum",
+                r->checksum[0] != '\0' ? r->checksum : NULL, "reusable", r->is_reusable, "merged",
+                r->is_merged));
     if (canon_dump(doc, &text, &len, err) < 0)
         return -(int)err->code;
     return file_write(store, text, len, 0600, FILE_ANY_GROUP, err);

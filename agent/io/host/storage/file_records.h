@@ -17,6 +17,7 @@
     X(REUSED, "reused-file")  /* existed already, and became the target of a copy */               \
     X(OLD_DISK, "old-disk")   /* the source of a copy */                                           \
     X(BACKING, "backing-file")                                                                     \
+    X(OVERLAY, "overlay") /* of a disk that is moved by difference */                              \
     X(NVRAM, "nvram")                                                                              \
     X(SAVED_STATE, "saved-state")                                                                  \
     X(METADATA, "metadata") /* of snapshots and checkpoints */
@@ -41,10 +42,13 @@ struct file_record {
     msec obsolete_since;   /* wall clock; in memory only */
     bool obsolete;         /* the VM is known to have a newer copy, so the file can be deleted */
     bool is_verbatim;      /* the file is, or has, a byte-for-byte copy, which lacks nothing */
+    bool is_reusable;      /* once obsolete, it may become a kept copy (kept_copies.h) */
+    bool is_merged;        /* an OVERLAY has been committed, and libvirt may have pivoted */
+    msec tried_at;         /* monotonic; the last commit of an OVERLAY; in memory only */
     uint64_t expected_mib; /* the space that a DISK_COPY takes when complete; in memory only */
     char keep[160];        /* why Skein must never delete or overwrite the file; "": no reason */
     /* For an OLD_DISK, the path or file name of the VM's new copy. For a DISK_COPY, the expected
-     * checksum of a file that the source is sending. "" if unknown. */
+     * checksum of a file that the source is sending. For an OVERLAY, its disk. "" if unknown. */
     char copy[512];
     char checksum[HASH_HEX_SIZE]; /* of an uploaded file (checksum.h); "": none */
     msec since;                   /* wall clock */

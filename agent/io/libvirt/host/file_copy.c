@@ -11,9 +11,8 @@
 #include "agent/io/libvirt/storage/likeness.h"
 #include "proto/base/clock.h"
 
-#define CHUNK_BYTES ((size_t)262120) /* the largest stream message that every libvirt accepts */
-#define HOLE_RECEIVED (-3)           /* from virStreamRecvFlags() */
-#define BURST_NS INT64_C(100000000)  /* a limited copy may catch up on this much idle time */
+#define HOLE_RECEIVED (-3)          /* from virStreamRecvFlags() */
+#define BURST_NS INT64_C(100000000) /* a limited copy may catch up on this much idle time */
 
 /* libvirt refreshes the pool after each upload, which opens every volume of a volume group and
  * fails if one is being removed. An upload to a logical volume therefore spans several windows, all
@@ -27,9 +26,34 @@ void file_copy_expect(const struct file_copy *c, uint64_t bytes)
     pthread_mutex_lock(&c->lv->lock);
     struct libvirt_move *m = libvirt_find_move(c->lv, c->uuid);
     if (m != NULL) {
-        m->files.expected_bytes = MAX(m->files.expected_bytes, m->files.sent_bytes + bytes);
+        m->files.expected_bytes = MAX(m->files.expected_bytes, m->files.done_bytes + bytes);
         m->files.began = m->files.began != 0 ? m->files.began : clock_mono();
     }
+    pthread_mutex_unlock(&c->lv->lock);
+}
+
+void file_copy_restart(const struct file_copy *c)
+{
+    pthread_mutex_lock(&c->lv->lock);
+    struct libvirt_uploads *files = &libvirt_find_move(c->lv, c->uuid)->files;
+    files->expected_bytes = files->done_bytes = 0;
+    pthread_mutex_unlock(&c->lv->lock);
+}
+
+void file_copy_set_comparing(const struct file_copy *c, bool is_comparing)
+{
+    pthread_mutex_lock(&c->lv->lock);
+    libvirt_find_move(c->lv, c->uuid)->files.is_comparing = is_comparing;
+    pthread_mutex_unlock(&c->lv->lock);
+}
+
+void file_copy_count_compared(const struct file_copy *c, size_t bytes)
+{
+    pthread_mutex_lock(&c->lv->lock);
+    struct libvirt_uploads *files = &libvirt_find_move(c->lv, c->uuid)->files;
+    /* The holes between small extents are read too, but were not expected. */
+    files->done_bytes = MIN(files->done_bytes + bytes, files->expected_bytes);
+    files->checked_bytes += bytes;
     pthread_mutex_unlock(&c->lv->lock);
 }
 
@@ -46,13 +70,14 @@ bool file_copy_get_progress(struct libvirt *lv, const char *uuid, struct hv_prog
 {
     pthread_mutex_lock(&lv->lock);
     const struct libvirt_move *m = libvirt_find_move(lv, uuid);
-    bool is_copying =
-        m != NULL && (m->files.is_copying || m->files.stage == SKEIN__COPY_STAGE__COPY_WRITTEN);
+    bool is_copying = m != NULL && (m->files.is_copying || m->files.is_comparing ||
+                                    m->files.stage == SKEIN__COPY_STAGE__COPY_WRITTEN);
     if (is_copying) {
-        ret->total_mib = MAX(m->files.expected_bytes, m->files.sent_bytes) >> 20;
+        ret->is_comparing = m->files.is_comparing;
+        ret->total_mib = MAX(m->files.expected_bytes, m->files.done_bytes) >> 20;
         ret->transferred_mib = m->files.sent_bytes >> 20;
         ret->checked_bytes = m->files.checked_bytes;
-        ret->remaining_mib = ret->total_mib - ret->transferred_mib;
+        ret->remaining_mib = ret->total_mib - (m->files.done_bytes >> 20);
         ret->elapsed_ms = (uint64_t)(clock_mono() - m->files.began);
         uint64_t rate = (m->files.sent_bytes >> 10) * 1000000 / 1024 / (ret->elapsed_ms + 1);
         ret->bandwidth_milli_mib_s = (uint32_t)MIN(rate, (uint64_t)UINT32_MAX);
@@ -78,6 +103,8 @@ static void account(const struct file_copy *c, size_t bytes)
     struct libvirt_move *m = libvirt_find_move(c->lv, c->uuid);
     if (m != NULL)
         m->files.sent_bytes += bytes;
+    if (m != NULL && !m->files.is_comparing)
+        m->files.done_bytes += bytes;
     if (m != NULL && m->files.limit_mib_s > 0) {
         int64_t takes_ns = (int64_t)bytes * 1000000000 / ((int64_t)m->files.limit_mib_s << 20);
         m->files.next_ns = MAX(m->files.next_ns, now_ns - BURST_NS) + takes_ns;
@@ -158,7 +185,7 @@ static int read_volume(struct original *o, struct err *err)
     if (host_file_open_for_reading(o->here, o->path, range, &stream, err) < 0)
         return -(int)err->code;
     for (size_t done = 0; done < length;) {
-        int n = virStreamRecv(stream, data + done, MIN(length - done, CHUNK_BYTES));
+        int n = virStreamRecv(stream, data + done, MIN(length - done, FILE_COPY_CHUNK_BYTES));
         if (n < 0)
             return libvirt_error(err, "cannot read %s", o->path);
         if (n == 0)
@@ -187,16 +214,15 @@ static int read_next_window(struct original *o, struct err *err)
 
 /* ---- one window ---- */
 
-static int send_data(const struct file_copy *c, virStreamPtr stream,
-                     const struct file_extent *extent, const char *to, struct err *err)
+int file_copy_send(const struct file_copy *c, virStreamPtr stream, const char *data, size_t length,
+                   const char *name, struct err *err)
 {
-    for (size_t sent = 0; sent < extent->length;) {
+    for (size_t sent = 0; sent < length;) {
         if (libvirt_is_cancelled(c->lv, c->uuid))
-            return err_set(err, ERR_CANCELLED, "the copy of %s was cancelled", to);
-        int n = virStreamSend(stream, extent->data + sent,
-                              MIN((size_t)extent->length - sent, CHUNK_BYTES));
+            return err_set(err, ERR_CANCELLED, "the copy of %s was cancelled", name);
+        int n = virStreamSend(stream, data + sent, MIN(length - sent, FILE_COPY_CHUNK_BYTES));
         if (n <= 0)
-            return libvirt_error(err, "cannot write %s", to);
+            return libvirt_error(err, "cannot write %s", name);
         sent += (size_t)n;
         account(c, (size_t)n);
     }
@@ -207,7 +233,7 @@ static int send_window(const struct file_copy *c, virStreamPtr stream, const str
                        const char *to, struct err *err)
 {
     for (const struct file_extent *e = w->extents; e < w->extents + w->n_extents; e++) {
-        if (e->data != NULL && send_data(c, stream, e, to, err) < 0)
+        if (e->data != NULL && file_copy_send(c, stream, e->data, e->length, to, err) < 0)
             return -(int)err->code;
         if (e->data == NULL && virStreamSendHole(stream, (long long)e->length, 0) < 0)
             return libvirt_error(err, "cannot write %s", to);
@@ -222,12 +248,13 @@ static int compare_window(const struct file_copy *c, const struct original *o, c
     const struct file_window *w = &o->window;
     struct file_window_cursor at = {0};
     _cleanup_(stream_abort) virStreamPtr stream = NULL;
-    _cleanup_(freep) char *chunk = xmalloc(CHUNK_BYTES);
+    _cleanup_(freep) char *chunk = xmalloc(FILE_COPY_CHUNK_BYTES);
     const struct host_file_range range = {w->offset, w->length, o->is_sparse};
     if (host_file_open_for_reading(c->there, to, range, &stream, err) < 0)
         return -(int)err->code;
     for (;;) {
-        int n = virStreamRecvFlags(stream, chunk, CHUNK_BYTES, VIR_STREAM_RECV_STOP_AT_HOLE);
+        int n =
+            virStreamRecvFlags(stream, chunk, FILE_COPY_CHUNK_BYTES, VIR_STREAM_RECV_STOP_AT_HOLE);
         long long length = n;
         if (n == 0)
             break;

@@ -14,6 +14,10 @@ struct file_copy {
     virConnectPtr there; /* the destination */
 };
 
+#define FILE_COPY_CHUNK_BYTES                                                                      \
+    ((size_t)262120) /* the largest message that every libvirt accepts                             \
+                      */
+
 enum file_copy_target { FILE_COPY_ABSENT, FILE_COPY_EQUAL, FILE_COPY_DIFFERENT };
 
 /* Compares the local file with the destination's file at the same path. */
@@ -37,6 +41,18 @@ uint64_t file_copy_measure(const char *path);
 
 /* Announces that the next copies send this many bytes, so that their progress has one total. */
 void file_copy_expect(const struct file_copy *c, uint64_t bytes);
+
+/* Lets the progress start from zero, for another pass over the same files. */
+void file_copy_restart(const struct file_copy *c);
+
+/* While a file is compared (file_patch.h), the progress follows the reading instead of the sending.
+ */
+void file_copy_set_comparing(const struct file_copy *c, bool is_comparing);
+void file_copy_count_compared(const struct file_copy *c, size_t bytes);
+
+/* Writes to an upload's stream, within the bandwidth limit. `name` is for errors. */
+int file_copy_send(const struct file_copy *c, virStreamPtr stream, const char *data, size_t length,
+                   const char *name, struct err *err);
 
 /* Returns true and fills *ret if the VM's migration is copying files. */
 bool file_copy_get_progress(struct libvirt *lv, const char *uuid, struct hv_progress *ret);

@@ -14,6 +14,7 @@
 #include "agent/io/libvirt/host/pool_faults.h"
 #include "agent/io/libvirt/host/pool_list.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/storage/kept_space.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "planner/core/constraints/physical_memory.h"
 #include "planner/core/model/pool_fault.h"
@@ -365,6 +366,16 @@ static void add_lost_pools(const struct pool_list *list, Skein__HostCapability *
         add_fault(cap, name, json_string_value(fault));
 }
 
+/* Kept copies give way to anything else, so their space counts as free. */
+static void add_kept_space(const struct host_pools *pools, Skein__HostCapability *cap)
+{
+    for (const struct host_pool *p = pools->items; p < pools->items + pools->n; p++) {
+        Skein__Pool *out = FIND_POINTER_BY_TEXT(cap->storage, cap->n_storage, name, p->xml.name);
+        if (out->has_free_mib)
+            out->free_mib += MIN(kept_space_count_mib(pools, p), out->total_mib - out->free_mib);
+    }
+}
+
 static int read_pools(virConnectPtr conn, Skein__HostCapability *cap, struct host_pools *pools,
                       struct err *err)
 {
@@ -377,6 +388,7 @@ static int read_pools(virConnectPtr conn, Skein__HostCapability *cap, struct hos
     bool may_wait = true;
     for (size_t i = 0; i < list.n; i++)
         add_pool(&list.items[i], cap, pools, &may_wait);
+    add_kept_space(pools, cap);
     if (!pools->far && !list.is_stale)
         add_lost_pools(&list, cap);
     return 0;

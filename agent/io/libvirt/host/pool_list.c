@@ -4,6 +4,7 @@
 
 #include "agent/io/base/background.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/libvirt/host/host_file.h"
 #include "proto/base/clock.h"
 #include "proto/base/fd.h"
 #include "proto/base/texts.h"
@@ -76,6 +77,8 @@ static int read_list(virConnectPtr conn, bool is_complete, struct pool_list *ret
     if (pools.n < 0 && virGetLastErrorCode() != VIR_ERR_NO_SUPPORT)
         return libvirt_error(err, "cannot list the storage pools");
     for (int i = 0; i < pools.n; i++) {
+        if (starts_with(virStoragePoolGetName(pools.items[i]), HOST_FILE_POOL_PREFIX))
+            continue;
         struct listed_pool p = {.xml = virStoragePoolGetXMLDesc(pools.items[i], 0)};
         if (p.xml == NULL) /* it has just been removed */
             continue;

@@ -15,6 +15,7 @@
 
 #define BEFORE "before"
 #define EDITED "edited"
+#define OWN "own"
 
 /* An edit that is not transferred within this time is reported. A transfer takes only seconds. */
 #define UNCLAIMED_MS (5 * 60000)
@@ -57,9 +58,23 @@ static void record_remove(const struct libvirt *lv, const char *uuid, const char
     unlink(path);
 }
 
-bool edits_vm_has_pending_xml_edit(const struct libvirt *lv, const char *uuid)
+static void remove_records(const struct libvirt *lv, const char *uuid)
+{
+    record_remove(lv, uuid, EDITED);
+    record_remove(lv, uuid, OWN);
+    record_remove(lv, uuid, BEFORE);
+}
+
+static char *read_edit(const struct libvirt *lv, const char *uuid)
 {
     _cleanup_(freep) char *edited = record_read(lv, uuid, EDITED);
+    _cleanup_(freep) char *own = edited != NULL ? record_read(lv, uuid, OWN) : NULL;
+    return own != NULL && strcmp(own, edited) == 0 ? NULL : TAKE_PTR(edited);
+}
+
+bool edits_vm_has_pending_xml_edit(const struct libvirt *lv, const char *uuid)
+{
+    _cleanup_(freep) char *edited = read_edit(lv, uuid);
     return edited != NULL;
 }
 
@@ -80,7 +95,7 @@ static int report(const struct libvirt *lv, const char *uuid, const char *vm, co
                   struct err *err)
 {
     _cleanup_(freep) char *before = record_read(lv, uuid, BEFORE);
-    _cleanup_(freep) char *edited = record_read(lv, uuid, EDITED);
+    _cleanup_(freep) char *edited = read_edit(lv, uuid);
     const struct unapplied_edit edit = {
         .uuid = uuid, .vm = vm, .why = why, .before = or_empty(before), .edited = edited};
     return edited != NULL ? unapplied_edits_store(lv->state_dir, &edit, err) : 0;
@@ -92,7 +107,7 @@ int edits_record_xml_before_migration(struct libvirt *lv, virDomainPtr dom,
     if (lv->state_dir == NULL || !move->persistent)
         return 0;
     _cleanup_(freep) char *text = read_definition(dom);
-    _cleanup_(freep) char *earlier = record_read(lv, move->uuid, EDITED);
+    _cleanup_(freep) char *earlier = read_edit(lv, move->uuid);
     if (text == NULL)
         return err_set(err, ERR_UNAVAILABLE, "cannot read the persistent definition of VM \"%s\"",
                        move->vm);
@@ -102,6 +117,22 @@ int edits_record_xml_before_migration(struct libvirt *lv, virDomainPtr dom,
     pthread_mutex_lock(&record_lock);
     record_remove(lv, move->uuid, EDITED);
     int rc = record_write(lv, move->uuid, BEFORE, text, err);
+    pthread_mutex_unlock(&record_lock);
+    return rc;
+}
+
+int edits_record_replaced_xml(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
+                              const char *sent, struct err *err)
+{
+    _cleanup_(freep) char *text = read_definition(dom);
+    if (text == NULL)
+        return err_set(err, ERR_UNAVAILABLE, "cannot read the persistent definition of VM \"%s\"",
+                       move->vm);
+    pthread_mutex_lock(&record_lock);
+    int rc = record_write(lv, move->uuid, OWN, text, err);
+    if (rc == 0)
+        rc = record_write(lv, move->uuid, BEFORE, sent, err);
+    record_remove(lv, move->uuid, EDITED);
     pthread_mutex_unlock(&record_lock);
     return rc;
 }
@@ -135,10 +166,8 @@ static void drop_record(struct libvirt *lv, const char *uuid, bool has_stayed)
     if (!has_stayed && report(lv, uuid, uuid, "it could not be transferred in time", &err) < 0)
         return;
     pthread_mutex_lock(&record_lock);
-    if (!transfer_vm_is_migrating(lv, uuid)) {
-        record_remove(lv, uuid, EDITED);
-        record_remove(lv, uuid, BEFORE);
-    }
+    if (!transfer_vm_is_migrating(lv, uuid))
+        remove_records(lv, uuid);
     pthread_mutex_unlock(&record_lock);
 }
 
@@ -250,7 +279,7 @@ static int deliver(struct libvirt *lv, const struct hv_move *move, struct err *e
     _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
     _cleanup_(freep) char *key = xasprintf("edit of %s", move->uuid);
     _cleanup_(freep) char *before = record_read(lv, move->uuid, BEFORE);
-    _cleanup_(freep) char *edited = record_read(lv, move->uuid, EDITED);
+    _cleanup_(freep) char *edited = read_edit(lv, move->uuid);
     struct err why = {0};
     if (edited == NULL)
         return 0;
@@ -271,7 +300,6 @@ int edits_apply_xml_edit_on_destination(struct libvirt *lv, const struct hv_move
         return 0;
     if (move->arrived && deliver(lv, move, err) < 0)
         return err_wrap(err, "cannot transfer the edited definition of VM \"%s\"", move->vm);
-    record_remove(lv, move->uuid, EDITED);
-    record_remove(lv, move->uuid, BEFORE);
+    remove_records(lv, move->uuid);
     return 0;
 }

@@ -5,15 +5,18 @@
 #include <libvirt/libvirt-qemu.h>
 #include <unistd.h>
 
+#include "agent/io/host/storage/patch_receiver.h"
 #include "agent/io/libvirt/host/file_copy.h"
 #include "agent/io/libvirt/host/host.h"
 #include "agent/io/libvirt/host/pool_refresh.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/migration/difference.h"
 #include "agent/io/libvirt/migration/handover.h"
 #include "agent/io/libvirt/migration/site_link.h"
 #include "agent/io/libvirt/migration/site_move.h"
 #include "agent/io/libvirt/storage/disks_proof.h"
 #include "agent/io/libvirt/storage/disks_send.h"
+#include "agent/io/libvirt/storage/overlay_obstacles.h"
 #include "agent/io/libvirt/vm/media.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "agent/io/libvirt/vm/tpm.h"
@@ -58,6 +61,8 @@ int libvirt_look(struct hypervisor *hv, const char *uuid, struct hv_seen *ret, s
         ret->transfer_pending = transfer_is_pending((struct libvirt *)hv, uuid);
     if (rc == 0)
         ret->awaits_proof = disks_proof_is_awaited(uuid);
+    if (rc == 0)
+        ret->receives_disks = patch_receiver_is_active(uuid);
     if (rc == 0 && !ret->job)
         site_link_tidy((struct libvirt *)hv, uuid);
     return rc;
@@ -176,7 +181,7 @@ static bool shares_tls_session(const struct subject *s, const struct hv_move *mo
 }
 
 static unsigned migrate_flags(const struct subject *s, const struct hv_move *move,
-                              const struct libvirt_disks *disks, int state)
+                              const struct libvirt_disks *disks, bool has_overlays, int state)
 {
     bool running = state != VIR_DOMAIN_SHUTOFF;
     unsigned flags = VIR_MIGRATE_PEER2PEER;
@@ -202,9 +207,9 @@ static unsigned migrate_flags(const struct subject *s, const struct hv_move *mov
     if (disks->n > 0 && move->synchronous_writes && !shares_tls_session(s, move))
         flags |= VIR_MIGRATE_NON_SHARED_SYNCHRONOUS_WRITES;
     /* Set the copy flag only if disks are listed, or libvirt would copy shared disks too. */
+    bool is_shallow = has_overlays || move->how.storage != MIGRATE_STORAGE_ALL;
     if (disks->n > 0)
-        flags |= move->how.storage == MIGRATE_STORAGE_ALL ? VIR_MIGRATE_NON_SHARED_DISK
-                                                          : VIR_MIGRATE_NON_SHARED_INC;
+        flags |= is_shallow ? VIR_MIGRATE_NON_SHARED_INC : VIR_MIGRATE_NON_SHARED_DISK;
     return flags;
 }
 
@@ -282,28 +287,31 @@ static int migrate_failed(struct libvirt *lv, virDomainPtr dom, const struct hv_
     return -(int)err->code;
 }
 
-/* QEMU copies the disks of a running VM during the migration. All other files are sent now. */
+/* QEMU copies the disks of a running VM during the migration, or only their overlays if
+ * *ret_difference is set. All other files are sent now. */
 static int prepare_disk_copy(struct libvirt *lv, virDomainPtr dom, struct subject *s,
                              const struct hv_move *move, struct libvirt_disks *ret_mirrored,
-                             struct disks_originals *ret_originals, struct err *err)
+                             struct disks_originals *ret_originals,
+                             struct difference **ret_difference, struct err *err)
 {
     if (move->how.mode != MIGRATE_OFFLINE && libvirt_copied_disks(s, move, ret_mirrored, err) < 0)
         return -(int)err->code;
     if (move->recover) /* the first attempt has recorded and sent everything */
         return 0;
-    if (disks_leaving(s, move, err) < 0)
+    if (disks_leaving(s, move, err) < 0 || disks_send(lv, dom, s, move, ret_originals, err) < 0)
         return -(int)err->code;
-    return disks_send(lv, dom, s, move, ret_originals, err);
+    return ret_mirrored->n > 0 ? difference_begin(lv, dom, s, move, ret_difference, err) : 0;
 }
 
 /* `s` describes the VM if the migration copies disks. */
 static int migrate(struct libvirt *lv, virDomainPtr dom, struct subject *s,
-                   const struct hv_move *move, bool is_shaped, struct err *err)
+                   const struct hv_move *move, bool is_shaped, struct disks_originals *originals,
+                   struct err *err)
 {
     int state, reason;
     struct params params __attribute__((cleanup(params_done))) = {0};
     struct libvirt_disks disks __attribute__((cleanup(libvirt_disks_done))) = {0};
-    _cleanup_(disks_originals_done) struct disks_originals originals = {0};
+    _cleanup_(difference_freep) struct difference *difference = NULL;
     _cleanup_(freep) char *uri = libvirt_peer_uri(lv, move->to);
     if (virDomainGetState(dom, &state, &reason, 0) < 0)
         return libvirt_error(err, "VM \"%s\"", move->vm);
@@ -316,7 +324,7 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, struct subject *s,
         (running && libvirt_check_ports(move, NULL, err) < 0) ||
         (running && !move->recover && media_eject_vanished(dom, err) < 0) ||
         (move->how.storage != MIGRATE_STORAGE_NONE &&
-         prepare_disk_copy(lv, dom, s, move, &disks, &originals, err) < 0) ||
+         prepare_disk_copy(lv, dom, s, move, &disks, originals, &difference, err) < 0) ||
         (disks.n > 0 &&
          disks_add_sparse_params(s, move, &params.items, &params.n, &params.max, err) < 0) ||
         migrate_params(move, &disks, state, is_shaped, &params, err) < 0 ||
@@ -327,17 +335,27 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, struct subject *s,
     uint32_t pause = move->first_downtime_ms > 0 ? move->first_downtime_ms : move->how.downtime_ms;
     if (running && pause > 0 && !move->recover && virDomainMigrateSetMaxDowntime(dom, pause, 0) < 0)
         return libvirt_error(err, "setting the maximum downtime of VM \"%s\"", move->vm);
-    if (!move->recover && disks_verify_uploads(lv, dom, s, move, &originals, err) < 0)
+    if (difference != NULL && difference_send_last(difference, originals, err) < 0)
+        return -(int)err->code;
+    if (!move->recover && disks_verify_uploads(lv, dom, s, move, originals, err) < 0)
         return -(int)err->code;
     if (libvirt_is_cancelled(lv, move->uuid))
         return err_set(err, ERR_CANCELLED, "VM \"%s\": cancelled before the migration began",
                        move->vm);
     if (disks.n > 0 && libvirt_check_mirror(dom, move, err) < 0)
         return -(int)err->code;
-    if (virDomainMigrateToURI3(dom, uri, params.items, (unsigned)params.n,
-                               migrate_flags(s, move, &disks, state)) < 0)
-        return migrate_failed(lv, dom, move, err);
-    return 0;
+    bool has_overlays = difference != NULL;
+    if (has_overlays &&
+        difference_add_definitions(difference, &params.items, &params.n, &params.max, err) < 0)
+        return -(int)err->code;
+    difference_free(TAKE_PTR(difference));
+    unsigned flags = migrate_flags(s, move, &disks, has_overlays, state);
+    int rc = 0;
+    if (virDomainMigrateToURI3(dom, uri, params.items, (unsigned)params.n, flags) < 0)
+        rc = migrate_failed(lv, dom, move, err);
+    if (has_overlays && rc != -ERR_CANCELLED)
+        overlay_obstacles_note_result(lv, move->uuid, rc < 0);
+    return rc;
 }
 
 int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv_stats *ret,
@@ -347,6 +365,7 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     struct libvirt_move self = {.uuid = move->uuid, .files.limit_mib_s = move->bandwidth_mib_s};
     _cleanup_call_ struct libvirt_call call = {0};
     _cleanup_(subject_done) struct subject s = {0};
+    _cleanup_(disks_originals_done) struct disks_originals originals = {0};
     if (libvirt_check_name("host", move->to, "", err) < 0 ||
         (move->migration_address[0] != '\0' &&
          libvirt_check_name("migration address", move->migration_address, ":", err) < 0))
@@ -368,7 +387,7 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     if (rc == 0)
         rc = site_link_begin(lv, &self, move, err);
     if (rc == 0)
-        rc = migrate(lv, call.dom, &s, move, self.shaped != NULL, err);
+        rc = migrate(lv, call.dom, &s, move, self.shaped != NULL, &originals, err);
     int resumed = rc == 0 ? handover_resume_vm_on_destination(lv, &handover, move, err) : 0;
     msec took = clock_mono() - start;
     move_end(lv, &self, rc == 0);
@@ -381,8 +400,10 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     if (move->handover && self.paused_at != 0) /* libvirt's downtime excludes the handover */
         ret->downtime_ms = MAX(ret->downtime_ms, (uint32_t)(start + took - self.paused_at));
     ret->elapsed_ms = (uint64_t)took;
-    if (move->how.mode == MIGRATE_OFFLINE)
-        ret->transferred_mib = self.files.sent_bytes >> 20;
+    ret->saved_mib =
+        (originals.data_bytes - MIN(self.files.sent_bytes, originals.data_bytes)) >> 20;
+    if (originals.has_disks || move->how.mode == MIGRATE_OFFLINE)
+        ret->transferred_mib += self.files.sent_bytes >> 20;
     else if (self.disk_mib >= disks.capacity_mib)
         ret->transferred_mib -= disks.holes_mib;
     return rc < 0 ? rc : resumed;

@@ -21,6 +21,7 @@
 #include "agent/io/libvirt/migration/edits.h"
 #include "agent/io/libvirt/migration/site_move.h"
 #include "agent/io/libvirt/storage/disks.h"
+#include "agent/io/libvirt/storage/overlay.h"
 #include "agent/io/libvirt/vm/backup.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "agent/io/libvirt/vm/tpm.h"
@@ -83,7 +84,8 @@ static bool has_record(const struct libvirt *lv, const char *uuid)
 
 bool transfer_is_pending(const struct libvirt *lv, const char *uuid)
 {
-    return has_record(lv, uuid) || edits_vm_has_pending_xml_edit(lv, uuid);
+    return has_record(lv, uuid) || edits_vm_has_pending_xml_edit(lv, uuid) ||
+           overlay_is_pending(uuid);
 }
 
 bool transfer_vm_is_migrating(struct libvirt *lv, const char *uuid)
@@ -611,7 +613,8 @@ static int finish(struct transfer *t, const char *path, struct err *err)
 int libvirt_transfer(struct hypervisor *hv, const struct hv_move *move, struct err *err)
 {
     _cleanup_(transfer_done) struct transfer t = {.lv = (struct libvirt *)hv, .move = move};
-    if (edits_apply_xml_edit_on_destination(t.lv, move, err) < 0)
+    if (edits_apply_xml_edit_on_destination(t.lv, move, err) < 0 ||
+        overlay_end_move(t.lv, move, err) < 0)
         return -(int)err->code;
     if (!has_record(t.lv, move->uuid))
         return 0;

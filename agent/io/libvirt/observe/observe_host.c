@@ -222,7 +222,7 @@ struct file_scan {
 static int run_scan(const struct libvirt_call *call, void *data, struct err *err _unused_)
 {
     struct file_scan *scan = data;
-    leftovers_scan(call->conn, &scan->facts->pools, scan->detail, &scan->result);
+    leftovers_scan(call, &scan->facts->pools, scan->detail, &scan->result);
     return 0;
 }
 

@@ -13,6 +13,7 @@
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/storage/disks.h"
 #include "agent/io/libvirt/storage/disks_proof.h"
+#include "agent/io/libvirt/storage/kept_space.h"
 #include "agent/io/libvirt/storage/likeness.h"
 #include "agent/io/libvirt/storage/open_images.h"
 #include "agent/io/libvirt/vm/backup.h"
@@ -141,8 +142,10 @@ static Skein__CopyProof *prove(virDomainPtr dom, const struct disk_state *s,
 static void expect_copy(const struct disk_state *s, const struct hv_move *move)
 {
     struct err err;
-    const struct expected_copy copy = {
-        .path = s->copy, .original = s->copy, .has_header = text_is(s->xml.format, "qcow2")};
+    const struct expected_copy copy = {.path = s->copy,
+                                       .original = s->copy,
+                                       .is_mirrored = true,
+                                       .has_header = text_is(s->xml.format, "qcow2")};
     if (copy_proof_expect(move->uuid, &copy, 1, &err) == 0)
         return;
     log_warn("VM %s: its old disk file will stay: %s", move->vm, err.msg);
@@ -169,6 +172,8 @@ static int prepare_copy(virDomainPtr dom, const struct disk_state *s, const stru
         return -(int)err->code;
     const Skein__DiskImage *disk =
         FIND_POINTER_BY_TEXT(subject.d.vm->disks, subject.d.vm->n_disks, target, move->how.disks);
+    if (disk != NULL)
+        kept_space_make_room(&s->pools, s->pool, disk_copy_mib(disk, &move->how), NULL);
     if (disk != NULL && likeness_create_empty(virDomainGetConnect(dom), s->pool, s->copy, disk,
                                               subject.host, err) < 0)
         return -(int)err->code;

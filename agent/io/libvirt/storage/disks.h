@@ -87,8 +87,8 @@ int leftovers_find_vm_using_file(virConnectPtr conn, const struct host_pools *po
 /* Deletes the file without any check. A file that does not exist is not an error. */
 int leftovers_delete_volume(virConnectPtr conn, const struct host_pool *pool, const char *path,
                             struct err *err);
-/* Deletes the file of a record unless there is a reason to keep it, or something uses it. The
- * record is not stored or removed. Requires the lock. */
+/* Deletes the file of a record, or turns it into a kept copy, unless there is a reason to leave it
+ * or something uses it. The record is not stored or removed. Requires the lock. */
 int leftovers_delete_unused(virConnectPtr conn, const struct host_pools *pools,
                             struct file_record *record, struct err *err);
 /* Deletes an obsolete file and its record if that is safe. Otherwise it stores the record, and
@@ -101,14 +101,14 @@ void leftovers_offer_directories(const struct host_pools *pools, Skein__HostCapa
 
 /* What one observation keeps for the next. */
 struct leftovers_cache {
-    Skein__HostCapability *files; /* only disk_files and leftovers are set */
+    Skein__HostCapability *files; /* only the lists of files, and the findings about overlays */
     uint64_t generation;          /* of the records */
     msec scanned_at, retried_at;
 };
 
 bool leftovers_scan_is_due(const struct leftovers_cache *cache);
 /* Updates the records, deletes obsolete files, and examines the files in the local pools. */
-void leftovers_scan(virConnectPtr conn, const struct host_pools *pools,
+void leftovers_scan(const struct libvirt_call *call, const struct host_pools *pools,
                     const Skein__HostDetail *detail, struct leftovers_cache *cache);
 /* Adds the leftovers and unused files of the last scan, and the hung mounts. */
 void leftovers_report(const struct host_pools *pools, const struct leftovers_cache *cache,
@@ -117,8 +117,8 @@ void leftovers_cache_done(struct leftovers_cache *cache);
 
 /* ---- leftovers_release.c ---- */
 
-/* Deletes the released file move->left, if the VM runs with its own copy on move->to, or on this
- * host if move->to is empty. */
+/* Deletes the released file move->left. Unless that is a kept copy, the VM must run with its own
+ * copy on move->to, or on this host if move->to is empty. */
 int leftovers_release(struct libvirt *lv, virConnectPtr conn, const struct hv_move *move,
                       struct err *err);
 

@@ -8,14 +8,19 @@
 #include <unistd.h>
 
 #include "agent/core/base/approved_files.h"
+#include "agent/core/storage/difference.h"
 #include "agent/core/storage/verbatim.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/host/storage/copy_proof.h"
 #include "agent/io/host/storage/files.h"
+#include "agent/io/host/storage/kept_copies.h"
+#include "agent/io/host/storage/patch_receiver.h"
 #include "agent/io/libvirt/host/pool_refresh.h"
 #include "agent/io/libvirt/storage/disks.h"
 #include "agent/io/libvirt/storage/kept_disks.h"
+#include "agent/io/libvirt/storage/kept_space.h"
 #include "agent/io/libvirt/storage/likeness.h"
+#include "agent/io/libvirt/storage/overlay.h"
 #include "planner/core/constraints/needs.h"
 #include "planner/core/model/blocker.h"
 #include "planner/core/model/storage_rule.h"
@@ -50,7 +55,7 @@ void disks_close_records(const char *uuid)
 int disks_precheck(struct subject *s, const struct hv_move *move, struct err *err)
 {
     const struct disk_move check = {s->d.vm, &move->how, move->to, &move->map};
-    if (disks_verify_mounts(s->d.vm, err) < 0)
+    if (disks_verify_mounts(s->d.vm, err) < 0 || overlay_check_none(move->uuid, err) < 0)
         return -(int)err->code;
     return disk_check_source(&check, err);
 }
@@ -128,7 +133,13 @@ static int record_disk(const struct subject *s, const Skein__DiskImage *disk,
     const char *path = disk->device ? disk->logical_volume : disk->path;
     if (keep[0] == '\0' && path != NULL)
         keep = find_reason_in_plan(s, move, path);
-    return disks_record_original(move, path, FILE_KIND_OLD_DISK, keep, copy, err);
+    if (disks_record_original(move, path, FILE_KIND_OLD_DISK, keep, copy, err) < 0)
+        return -(int)err->code;
+    struct file_record record;
+    if (!move->keeps_copies || disk->device || path == NULL || !file_record_get(path, &record))
+        return 0;
+    record.is_reusable = true;
+    return file_record_put(&record, err);
 }
 
 int disks_leaving(struct subject *s, const struct hv_move *move, struct err *err)
@@ -167,7 +178,7 @@ void disks_stayed(virDomainPtr dom, const struct hv_move *move)
         return;
     _cleanup_(freep) struct file_record *records = file_records_list(&n);
     for (const struct file_record *r = records; r < records + n; r++)
-        if (r->in_progress && strcmp(r->uuid, move->uuid) == 0)
+        if (r->in_progress && r->kind != FILE_KIND_OVERLAY && strcmp(r->uuid, move->uuid) == 0)
             file_record_forget(r->path);
 }
 
@@ -262,6 +273,8 @@ int disks_sync_incoming_files(const char *uuid, struct err *err)
 
 int disks_discard(virConnectPtr conn, const char *uuid, struct err *err)
 {
+    if (patch_receiver_stop(uuid, err) < 0)
+        return -(int)err->code;
     return retire(conn, uuid, FILE_KIND_DISK_COPY, err);
 }
 
@@ -275,6 +288,9 @@ struct copy {
     uint64_t mib;                 /* the space that the complete copy takes */
     enum disk_preparation preparation;
     uint64_t freed_mib;      /* occupied by the file that is at the path now */
+    bool has_header;         /* QEMU will write to a qcow2 image */
+    bool is_own;             /* that file is a leftover of this VM */
+    bool is_patched;         /* the source sends only the blocks that differ from this file */
     bool created;            /* that file was created by Skein for this VM */
     bool must_save;          /* that file is kept for a site, and has no saved copy yet */
     struct file_record kept; /* if must_save */
@@ -354,6 +370,7 @@ static int plan_copy(virConnectPtr conn, const struct host_pools *pools,
     _cleanup_(file_drop) Skein__DiskFile *file = files_describe(disk->path);
     bool own = file != NULL && file->owner != NULL && strcmp(file->owner, move->vm->uuid) == 0 &&
                file_record_get(disk->path, &record);
+    copy->is_own = own;
     copy->created = own && record.kind == FILE_KIND_DISK_COPY;
     copy->pool = leftovers_pool_of(pools, disk->path);
     copy->mib = disk_copy_mib(disk, move->how);
@@ -446,16 +463,18 @@ static uint64_t promised_mib(const struct statvfs *fs, const char *except_uuid)
     return mib;
 }
 
-/* Several pools can be on one file system. */
-static int check_space(const struct disk_move *move, const struct copy *copies, size_t n,
-                       struct err *err)
+/* Refuses the copies, or deletes kept copies until they fit. Pools can share a file system. */
+static int make_room(const struct host_pools *pools, const struct disk_move *move,
+                     const struct copy *copies, size_t n, struct err *err)
 {
     for (size_t i = 0; i < n; i++) {
         struct statvfs fs, other;
         if (!file_system_of(&copies[i], &fs))
             continue;
-        uint64_t needed = 0, available = (uint64_t)fs.f_bavail * fs.f_frsize >> 20;
-        uint64_t reserve = 0;
+        uint64_t free_mib = (uint64_t)fs.f_bavail * fs.f_frsize >> 20;
+        if (copies[i].pool != NULL)
+            free_mib += kept_space_count_mib(pools, copies[i].pool);
+        uint64_t needed = 0, reserve = 0, available = free_mib;
         bool saves = false;
         available -= MIN(promised_mib(&fs, move->vm->uuid), available);
         for (const struct copy *c = copies; c < copies + n; c++) {
@@ -478,6 +497,10 @@ static int check_space(const struct disk_move *move, const struct copy *copies, 
                                  saves ? "; free some space, or release the VM's kept disks (skein "
                                          "leftovers --release)"
                                        : "");
+        uint64_t left_mib = available - needed;
+        if (copies[i].pool != NULL)
+            kept_space_make_room(pools, copies[i].pool, free_mib - MIN(left_mib, free_mib),
+                                 move->vm->uuid);
     }
     return 0;
 }
@@ -582,6 +605,16 @@ static int create_volume(virConnectPtr conn, const struct disk_move *move, const
     return rc;
 }
 
+/* What an interrupted move has left is the best basis for the next one. */
+static int remove_old_file(virConnectPtr conn, const struct disk_move *move,
+                           const struct copy *copy, struct err *err)
+{
+    const char *path = copy->disk.path;
+    if (copy->is_patched && copy->is_own && kept_copies_add(path, move->vm->uuid, err) == 0)
+        return 0;
+    return leftovers_delete_volume(conn, copy->pool, path, err);
+}
+
 static int prepare_copy(virConnectPtr conn, const struct disk_move *move, const struct copy *copy,
                         const Skein__HostCapability *here, struct err *err)
 {
@@ -590,11 +623,14 @@ static int prepare_copy(virConnectPtr conn, const struct disk_move *move, const 
     struct file_record record;
     if (copy->disk.device && reused && !copy->created)
         return 0;
-    if (copy->preparation == DISK_REPLACE &&
-        leftovers_delete_volume(conn, copy->pool, path, err) < 0)
+    if (copy->preparation == DISK_REPLACE && remove_old_file(conn, move, copy, err) < 0)
         return -(int)err->code;
     if (!reused && create_volume(conn, move, copy, here, err) < 0)
         return -(int)err->code;
+    if (copy->is_patched)
+        kept_copies_take(path, move->vm->uuid);
+    else if (!copy->disk.device)
+        kept_copies_forget(path, move->vm->uuid);
     _cleanup_(freep) char *real = realpath(path, NULL);
     enum file_kind kind = reused && !copy->created ? FILE_KIND_REUSED : FILE_KIND_DISK_COPY;
     if (file_record_init(path, move->vm->uuid, move->vm->name, kind, &record, err) < 0)
@@ -602,10 +638,15 @@ static int prepare_copy(virConnectPtr conn, const struct disk_move *move, const 
     if (copy->digest != NULL)
         snprintf(record.copy, sizeof record.copy, "%s", copy->digest);
     record.expected_mib = copy->disk.device ? 0 : copy->mib;
-    record.is_verbatim = migration_is_verbatim_copy(move->how);
+    record.is_verbatim = migration_is_verbatim_copy(move->how) || copy->is_patched;
+    record.is_reusable = copy->is_patched && move->vm->keeps_copies;
     if (record.is_verbatim && copy->digest == NULL) /* it may be the backing file of the next VM */
         snprintf(record.copy, sizeof record.copy, NEEDS_DIGEST_PENDING);
-    return file_record_put(&record, err);
+    if (file_record_put(&record, err) < 0)
+        return -(int)err->code;
+    if (copy->is_patched && patch_receiver_start(path, move->vm->uuid, err) < 0)
+        return err_wrap(err, "the copy %s", path);
+    return 0;
 }
 
 /* The source uploads the whole file, including its header, into an empty one. */
@@ -618,6 +659,16 @@ static void make_placeholder(Skein__DiskImage *disk)
     disk->encrypted = false;
 }
 
+/* This process writes the patches itself, so it must be allowed to change the directory. */
+static bool accepts_patches(const struct disk_move *move, const struct copy *copy)
+{
+    if (!move->vm->has_keeps_copies) /* the source runs 0.7.0 */
+        return false;
+    if (copy->disk.device || copy->pool == NULL || copy->preparation == DISK_REUSE)
+        return false;
+    return kept_copies_can_add(copy->disk.path, move->vm->uuid);
+}
+
 static int plan_image(virConnectPtr conn, const struct host_pools *pools,
                       const Skein__HostCapability *cap, const struct disk_move *move,
                       const Skein__DiskImage *disk, struct copies *copies, struct err *err)
@@ -626,8 +677,10 @@ static int plan_image(virConnectPtr conn, const struct host_pools *pools,
     copy->original = disk->logical_volume != NULL ? disk->logical_volume : or_empty(disk->path);
     if (plan_copy(conn, pools, move, copy, err) < 0)
         return -(int)err->code;
+    copy->has_header = text_is(disk->format, "qcow2");
     if (!migration_is_verbatim_copy(move->how))
         return 0;
+    copy->is_patched = accepts_patches(move, copy);
     make_placeholder(&copy->disk);
     return verbatim_check_path(move, disk, copy->disk.path, err);
 }
@@ -646,6 +699,23 @@ static int plan_disk(virConnectPtr conn, const struct host_pools *pools,
     return 0;
 }
 
+/* QEMU mirrors either the overlays of all disks, or all disks in full. */
+static void choose_live_patches(const struct disk_move *move, struct copies *copies)
+{
+    if (migration_is_verbatim_copy(move->how) || !move->vm->keeps_copies)
+        return;
+    if (difference_find_obstacle(move->vm, move->how) != NULL)
+        return;
+    for (const struct copy *c = copies->items; c < copies->items + copies->n; c++)
+        if (c->digest == NULL && !accepts_patches(move, c))
+            return;
+    for (struct copy *c = copies->items; c < copies->items + copies->n; c++) {
+        c->is_patched = c->digest == NULL;
+        if (c->is_patched)
+            make_placeholder(&c->disk);
+    }
+}
+
 /* Only a file or a logical volume has an identity that can be proven. */
 static int expect_copies(const struct disk_move *move, const struct copy *copies, size_t n,
                          struct err *err)
@@ -657,13 +727,17 @@ static int expect_copies(const struct disk_move *move, const struct copy *copies
     for (const struct copy *c = copies; c < copies + n; c++) {
         if (c->disk.device && !file_record_get(c->disk.path, &(struct file_record){0}))
             continue;
-        char *real = c->disk.device ? NULL : realpath(c->disk.path, NULL);
+        bool is_at_rest = c->digest != NULL || migration_is_verbatim_copy(move->how);
+        /* The receiver of patches knows a file by the path that the source uses. */
+        char *real = c->disk.device || c->is_patched ? NULL : realpath(c->disk.path, NULL);
         paths[n_expected] = real != NULL ? real : xstrdup(c->disk.path);
         expected[n_expected] = (struct expected_copy){
             .path = paths[n_expected],
             .original = c->original,
-            .is_uploaded = c->digest != NULL || migration_is_verbatim_copy(move->how),
-            .has_header = text_is(c->disk.format, "qcow2"),
+            .is_uploaded = is_at_rest || c->is_patched,
+            .is_patched = c->is_patched,
+            .is_mirrored = !is_at_rest,
+            .has_header = c->has_header && !is_at_rest,
             .has_old_data = c->preparation == DISK_REUSE && (may_overwrite || c->created)};
         n_expected++;
     }
@@ -682,9 +756,12 @@ static int prepare_all(virConnectPtr conn, const struct host_pools *pools,
     for (size_t i = 0; verbatim_image_at(vm, i) != NULL; i++)
         if (plan_disk(conn, pools, cap, move, verbatim_image_at(vm, i), &planned, err) < 0)
             return -(int)err->code;
+    choose_live_patches(move, &planned);
     const struct copy *copies = planned.items;
     size_t n = planned.n;
-    int rc = check_space(move, copies, n, err);
+    int rc = patch_receiver_stop(vm->uuid, err);
+    if (rc == 0)
+        rc = make_room(pools, move, copies, n, err);
     for (size_t i = 0; i < n && rc == 0; i++)
         if (copies[i].must_save)
             rc = kept_disks_save(conn, copies[i].pool, &copies[i].kept, err);

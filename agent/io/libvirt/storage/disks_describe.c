@@ -14,6 +14,7 @@
 #include "agent/io/libvirt/storage/arrival.h"
 #include "agent/io/libvirt/storage/disks.h"
 #include "agent/io/libvirt/storage/open_images.h"
+#include "agent/io/libvirt/storage/overlay.h"
 #include "agent/io/libvirt/storage/snapshot_files.h"
 #include "agent/io/libvirt/storage/writers.h"
 #include "agent/io/libvirt/vm/state.h"
@@ -373,6 +374,8 @@ void disks_describe(virDomainPtr dom, const char *text, const struct host_pools 
     _cleanup_(disk_chains_done) struct disk_chains persistent = {0};
     if (next != NULL)
         disk_chains_parse(next, &persistent, &err);
+    overlay_hide(&chains);
+    overlay_hide(&persistent);
     const struct context c = {dom, pools, d, &persistent, checkpoints};
     vm->disks = xcalloc(d->n_disks + 1, sizeof *vm->disks);
     for (const struct domain_disk *known = d->disks; known < d->disks + d->n_disks; known++) {
@@ -408,6 +411,8 @@ static void refresh_read(Skein__VmDetail *vm, const Skein__DiskImage *disk, Skei
     free(TAKE_PTR(read->digest));
     /* A backup's overlay turns the whole disk into a backing file until the backup ends. */
     if (disk->flattens && state_is_blocked_by(vm, FIT_BACKUP))
+        return;
+    if (overlay_is_recorded(disk->path))
         return;
     if (read->of_snapshot) /* it is copied like a disk, and never compared */
         return;

@@ -8,6 +8,7 @@
 #include "agent/io/host/storage/copy_proof.h"
 #include "agent/io/libvirt/storage/disks.h"
 #include "agent/io/libvirt/storage/open_images.h"
+#include "agent/io/libvirt/storage/overlay.h"
 #include "proto/base/clock.h"
 #include "proto/base/fd.h"
 #include "proto/codec.h"
@@ -132,42 +133,47 @@ static bool count_block(const struct checksum_block *block, void *arg)
     return is_wanted;
 }
 
+static int read_original(struct reader *r, struct sent_file *file, struct err *err)
+{
+    _cleanup_(closep) int fd = open(file->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0)
+        return err_set(err, ERR_IO, "cannot read %s: %s", file->path, strerror(errno));
+    if (checksum_compute(fd, count_block, r, file->checksum, err) < 0)
+        return err_wrap(err, "cannot read %s", file->path);
+    return 0;
+}
+
 /* The original's record keeps the checksum for the proof that precedes its deletion. */
-static int read_original(struct reader *r, const char *path, char ret[HASH_HEX_SIZE],
-                         struct err *err)
+static int store_checksum(struct reader *r, struct sent_file *file, struct err *err)
 {
     struct file_record record;
-    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0)
-        return err_set(err, ERR_IO, "cannot read %s: %s", path, strerror(errno));
-    if (checksum_compute(fd, count_block, r, ret, err) < 0)
-        return err_wrap(err, "cannot read %s", path);
-    if (!file_record_get(path, &record) || !is_undecided_original(&record, r->uuid))
+    if (file->checksum[0] == '\0' && read_original(r, file, err) < 0)
+        return -(int)err->code;
+    if (!file_record_get(file->path, &record) || !is_undecided_original(&record, r->uuid))
         return 0;
-    memcpy(record.checksum, ret, sizeof record.checksum);
+    memcpy(record.checksum, file->checksum, sizeof record.checksum);
     return file_record_put(&record, err);
 }
 
-int disks_proof_verify_uploads(struct libvirt *lv, const struct hv_move *move, char *const *paths,
-                               size_t n, struct err *err)
+int disks_proof_verify_uploads(struct libvirt *lv, const struct hv_move *move,
+                               struct sent_file *files, size_t n, bool is_required, struct err *err)
 {
-    _cleanup_(freep) char *checksums = xcalloc(n + 1, HASH_HEX_SIZE);
     struct reader reader = {lv, move->uuid};
     int rc = 0;
     begin_stage_written(lv, move->uuid); /* both hosts read at once */
     for (size_t i = 0; i < n && rc == 0; i++)
-        rc = read_original(&reader, paths[i], checksums + i * HASH_HEX_SIZE, err);
+        rc = store_checksum(&reader, &files[i], err);
     _cleanup_(copy_proof_freep) Skein__CopyProof *proof = await_proof(lv, move->uuid, rc == 0);
     if (rc < 0)
         return rc;
     if (proof == NULL)
         return err_set(err, ERR_CANCELLED, "the verification of the copies was cancelled");
-    if (proof->verdict == COPY_VERDICT(UNPROVEN) && !migration_is_verbatim_copy(&move->how))
+    if (proof->verdict == COPY_VERDICT(UNPROVEN) && !is_required)
         return 0;
     for (size_t i = 0; i < n; i++)
-        if (!copy_proof_covers(proof, paths[i], checksums + i * HASH_HEX_SIZE))
+        if (!copy_proof_covers(proof, files[i].path, files[i].checksum))
             return err_set_cause(err, ERR_IO, CAUSE_DAMAGED_COPY,
-                                 "the copy of %s on %s differs from the original", paths[i],
+                                 "the copy of %s on %s differs from the original", files[i].path,
                                  move->to);
     return 0;
 }
@@ -197,8 +203,10 @@ static int judge_originals(const struct hv_move *move, const Skein__CopyProof *p
     for (struct file_record *r = records; r < records + n && rc == 0; r++) {
         if (!is_undecided_original(r, move->uuid))
             continue;
-        if (disks_proof_judge_original(proof, r->path, r))
+        if (disks_proof_judge_original(proof, r->path, r)) {
+            rc = overlay_retire(r->path, err);
             continue;
+        }
         if (file_record_is_kept_for_site(r)) /* a release has checks of its own */
             continue;
         r->in_progress = false;

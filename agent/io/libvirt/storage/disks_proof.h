@@ -21,10 +21,17 @@ bool disks_proof_is_awaited(const char *uuid);
 /* Source: returns the stage of which the VM's running migration needs a proof. */
 Skein__CopyStage disks_proof_get_stage(struct libvirt *lv, const char *uuid);
 
-/* Source, within HV_MIGRATE: reads these uploaded files, and waits until the destination has proven
- * its copies of them. A running VM may go on without a proof, and its originals then stay. */
-int disks_proof_verify_uploads(struct libvirt *lv, const struct hv_move *move, char *const *paths,
-                               size_t n, struct err *err);
+struct sent_file {
+    char *path;
+    char checksum[HASH_HEX_SIZE]; /* "": the upload has not computed it */
+};
+
+/* Source, within HV_MIGRATE: waits until the destination has proven its copies of these uploaded
+ * files. Unless is_required is set, the VM may go on without a proof, and its originals then stay.
+ */
+int disks_proof_verify_uploads(struct libvirt *lv, const struct hv_move *move,
+                               struct sent_file *files, size_t n, bool is_required,
+                               struct err *err);
 
 /* Returns true if the proof covers the original under this name. After a loss, this also marks the
  * original so that Skein never deletes or replaces it. */

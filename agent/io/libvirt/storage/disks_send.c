@@ -3,9 +3,8 @@
 #include "agent/core/base/approved_files.h"
 #include "agent/core/storage/verbatim.h"
 #include "agent/io/host/storage/files.h"
-#include "agent/io/libvirt/host/file_copy.h"
+#include "agent/io/libvirt/host/file_patch.h"
 #include "agent/io/libvirt/host/host_file.h"
-#include "agent/io/libvirt/storage/disks_proof.h"
 #include "proto/base/texts.h"
 
 /* One file to upload. It borrows from the VM's description. */
@@ -55,7 +54,15 @@ static bool is_logical_volume(const struct upload *upload)
 void disks_originals_done(struct disks_originals *originals)
 {
     free(originals->stamps);
-    texts_free(originals->sent, originals->n_sent);
+    for (size_t i = 0; i < originals->n_sent; i++)
+        free(originals->sent[i].path);
+    free(originals->sent);
+}
+
+struct sent_file *disks_originals_add_sent(struct disks_originals *originals, const char *path)
+{
+    ARRAY_PUSH(originals->sent, originals->n_sent, (struct sent_file){.path = xstrdup(path)});
+    return &originals->sent[originals->n_sent - 1];
 }
 
 static int add_stamp(struct disks_originals *originals, const struct upload *upload,
@@ -102,7 +109,8 @@ int disks_verify_uploads(struct libvirt *lv, virDomainPtr dom, const struct subj
 {
     int rc = 0;
     if (originals->n_sent > 0)
-        rc = disks_proof_verify_uploads(lv, move, originals->sent, originals->n_sent, err);
+        rc = disks_proof_verify_uploads(lv, move, originals->sent, originals->n_sent,
+                                        originals->has_disks, err);
     /* A changed original also explains a checksum that differs. */
     if (migration_is_verbatim_copy(&move->how) &&
         check_copies_are_current(dom, s, originals, err) < 0)
@@ -114,7 +122,7 @@ int disks_verify_uploads(struct libvirt *lv, virDomainPtr dom, const struct subj
 
 /* A volume goes into the destination's pool of the same name, which may have another directory. */
 static int send_image(const struct file_copy *c, virConnectPtr here, const struct upload *upload,
-                      struct err *err)
+                      struct sent_file *sent, struct err *err)
 {
     const Skein__DiskImage *disk = upload->disk;
     _cleanup_(freep) char *to =
@@ -125,7 +133,11 @@ static int send_image(const struct file_copy *c, virConnectPtr here, const struc
                              disk->pool);
     if (is_logical_volume(upload))
         return file_copy_fill_volume(c, here, upload->path, disk->capacity_bytes, to, err);
-    return file_copy_fill(c, upload->path, to, err);
+    _cleanup_(file_patch_freep) struct file_patch *patch =
+        file_patch_open(c, upload->path, to, false);
+    if (patch == NULL)
+        return file_copy_fill(c, upload->path, to, err);
+    return file_patch_send_last(patch, sent->checksum, err);
 }
 
 /* A transient pool would make libvirt scan a directory that no pool covers. */
@@ -181,14 +193,13 @@ static int send_one(const struct file_copy *c, virDomainPtr dom, const struct su
                     const struct upload *upload, const struct hv_move *move,
                     struct disks_originals *originals, struct err *err)
 {
-    if (upload->layer == NULL) {
-        strings_add(&originals->sent, &originals->n_sent, upload->path);
-        return send_image(c, virDomainGetConnect(dom), upload, err);
-    }
+    if (upload->layer == NULL)
+        return send_image(c, virDomainGetConnect(dom), upload,
+                          disks_originals_add_sent(originals, upload->path), err);
     int sent = send_read_only_file(c, upload->layer, move, err);
     if (sent <= 0)
         return sent;
-    strings_add(&originals->sent, &originals->n_sent, upload->path);
+    disks_originals_add_sent(originals, upload->path);
     return record_sent_file(dom, s, upload->layer, move, err);
 }
 
@@ -198,7 +209,7 @@ int disks_send(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
     _cleanup_(uploads_done) struct uploads uploads = {0};
     _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
     _cleanup_(freep) char *key = xasprintf("files of %s", move->uuid);
-    uint64_t bytes = 0;
+    ret->has_disks = migration_is_verbatim_copy(&move->how);
     list_files(s->d.vm, &move->how, &uploads);
     if (uploads.n == 0)
         return 0;
@@ -206,12 +217,13 @@ int disks_send(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
         if (migration_is_verbatim_copy(&move->how) && add_stamp(ret, u, move, err) < 0)
             return -(int)err->code;
         if (u->layer == NULL) /* a read-only file may not be needed */
-            bytes += is_logical_volume(u) ? u->disk->capacity_bytes : file_copy_measure(u->path);
+            ret->data_bytes +=
+                is_logical_volume(u) ? u->disk->capacity_bytes : file_copy_measure(u->path);
     }
     if (libvirt_peer_begin(lv, move->to, key, LIBVIRT_PEER_ASK, &peer, err) < 0)
         return -(int)err->code;
     const struct file_copy copy = {lv, move->uuid, peer.conn};
-    file_copy_expect(&copy, bytes);
+    file_copy_expect(&copy, ret->data_bytes);
     for (const struct upload *u = uploads.items; u < uploads.items + uploads.n; u++)
         if (send_one(&copy, dom, s, u, move, ret, err) < 0)
             return err_wrap(err, "cannot send a file of VM %s to %s", move->vm, move->to);

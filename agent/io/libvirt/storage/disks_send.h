@@ -1,18 +1,23 @@
 /* disks_send.h - the files that the source of a migration uploads itself: read-only files, and all
- * local files of a shut-off VM. The destination has prepared an empty file for each one. */
+ * local files of a shut-off VM. The destination has prepared a file for each one. If it accepts
+ * patches for that file, only the blocks that differ are sent. */
 #ifndef SKEIN_AGENT_IO_LIBVIRT_STORAGE_DISKS_SEND_H
 #define SKEIN_AGENT_IO_LIBVIRT_STORAGE_DISKS_SEND_H
 
 #include "agent/io/libvirt/storage/disks.h"
+#include "agent/io/libvirt/storage/disks_proof.h"
 
 struct disks_originals {
     struct file_record *stamps; /* of a shut-off VM's files before the copy; not stored */
     size_t n, cap;
-    char **sent; /* the paths of the files that were uploaded */
+    struct sent_file *sent;
     size_t n_sent;
+    bool has_disks;      /* the VM must not move without a proof of the sent files */
+    uint64_t data_bytes; /* of the disks among them */
 };
 
 void disks_originals_done(struct disks_originals *originals);
+struct sent_file *disks_originals_add_sent(struct disks_originals *originals, const char *path);
 
 /* Uploads the files, and records each read-only file that the source may delete afterwards. */
 int disks_send(struct libvirt *lv, virDomainPtr dom, const struct subject *s,

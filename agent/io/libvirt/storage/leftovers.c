@@ -12,12 +12,16 @@
 #include "agent/io/host/probe.h"
 #include "agent/io/host/storage/files.h"
 #include "agent/io/host/storage/image.h"
+#include "agent/io/host/storage/kept_copies.h"
 #include "agent/io/host/storage/mounts.h"
 #include "agent/io/libvirt/host/pool_list.h"
 #include "agent/io/libvirt/host/pool_refresh.h"
 #include "agent/io/libvirt/storage/disks.h"
 #include "agent/io/libvirt/storage/kept_disks.h"
+#include "agent/io/libvirt/storage/kept_space.h"
+#include "agent/io/libvirt/storage/overlay.h"
 #include "agent/io/libvirt/storage/volume_wipe.h"
+#include "agent/io/libvirt/vm/state.h"
 #include "proto/base/clock.h"
 #include "proto/base/fd.h"
 #include "proto/base/log.h"
@@ -298,6 +302,24 @@ static const char *reason_to_keep(const struct host_pools *pools, const struct f
     return st.st_nlink > 1 ? "it has other hard links" : NULL;
 }
 
+/* Only a byte-for-byte copy has the layout of the VM's file, and such an original has a checksum.
+ */
+static bool keep_as_copy(virConnectPtr conn, const struct host_pool *pool,
+                         const struct file_record *record)
+{
+    struct err err;
+    if (!record->is_reusable || (record->kind == FILE_KIND_OLD_DISK && record->checksum[0] == '\0'))
+        return false;
+    if (kept_copies_add(record->path, record->uuid, &err) < 0) {
+        log_info("VM %s: no copy is kept: %s", record->vm, err.msg);
+        return false;
+    }
+    _cleanup_pool_ virStoragePoolPtr p = virStoragePoolLookupByName(conn, pool->xml.name);
+    if (p != NULL) /* libvirt still lists the volume */
+        pool_refresh(p, &err);
+    return true;
+}
+
 int leftovers_delete_unused(virConnectPtr conn, const struct host_pools *pools,
                             struct file_record *record, struct err *err)
 {
@@ -314,6 +336,8 @@ int leftovers_delete_unused(virConnectPtr conn, const struct host_pools *pools,
         return -(int)err->code;
     if (user != NULL)
         return err_set(err, ERR_CONFLICT, "%s: the file is in use by %s", path, user);
+    if (keep_as_copy(conn, pool, record))
+        return 0;
     if (text_is(pool->xml.type, "logical")) /* the caller stores this copy of the record again */
         note_zeroing(record);
     return leftovers_delete_volume(conn, pool, path, err);
@@ -333,7 +357,7 @@ int leftovers_remove(virConnectPtr conn, const struct host_pools *pools, struct 
     else if (state == FILE_INTACT)
         rc = leftovers_delete_unused(conn, pools, record, err);
     if (rc == 0 && state == FILE_INTACT)
-        log_info("VM %s: deleted the obsolete file %s", record->vm, record->path);
+        log_info("VM %s: removed the obsolete file %s", record->vm, record->path);
     if (rc == 0)
         file_record_forget(record->path);
     else
@@ -344,6 +368,7 @@ int leftovers_remove(virConnectPtr conn, const struct host_pools *pools, struct 
 /* ---- at every observation ---- */
 
 struct observation {
+    struct libvirt *lv;
     virConnectPtr conn;
     const struct host_pools *pools;
     const Skein__HostDetail *detail;
@@ -388,6 +413,9 @@ static bool is_back_in_use(const struct observation *o, const struct file_record
     if (vm == NULL || r->kind == FILE_KIND_BACKING || vm->state == SKEIN__VM_STATE__VM_INCOMING ||
         vm->state == SKEIN__VM_STATE__VM_STOPPED)
         return false;
+    /* libvirt has no job while the disks are sent by difference. */
+    if (!arrives && transfer_vm_is_migrating(o->lv, r->uuid))
+        return false;
     /* The observation may predate the end of a long migration, after which the source still has
      * the stopped VM for a moment. */
     return (settled || (arrives && vm->state == SKEIN__VM_STATE__VM_RUNNING)) &&
@@ -411,6 +439,8 @@ static void update_record(const struct observation *o, struct file_record *r, bo
     const Skein__VmDetail *vm = find_owner(o, r);
     bool active = vm != NULL && vm->state != SKEIN__VM_STATE__VM_STOPPED;
     msec age = clock_wall() - r->since;
+    if (r->kind == FILE_KIND_OVERLAY) /* see overlay_scan() */
+        return;
     if (active && file_record_is_incoming_transfer(r))
         flush_file(r->path);
     if (file_record_state(r, NULL) == FILE_GONE || is_back_in_use(o, r)) {
@@ -500,6 +530,7 @@ static void scan(struct observation *o, struct leftovers_cache *cache)
             if (!kept_disks_is_writing(before[i].path) && !is_owner_pending(o, &before[i]) &&
                 file_record_get(before[i].path, &before[i]))
                 update_record(o, &before[i], retry);
+        kept_space_remove_spools(o->conn, o->pools);
         cache->retried_at = retry ? now : cache->retried_at;
         leftovers_unlock();
     }
@@ -507,6 +538,7 @@ static void scan(struct observation *o, struct leftovers_cache *cache)
     cache->generation = file_records_generation();
     cache->scanned_at = now;
     o->files = cache->files = codec_new_message(&skein__host_capability__descriptor);
+    kept_space_scan(o->pools, o->detail, o->files);
     visit_local_pools(o->pools, report_file, o);
     _cleanup_(freep) struct file_record *records = file_records_list(&n);
     for (size_t i = 0; i < n; i++)
@@ -541,15 +573,19 @@ void leftovers_offer_directories(const struct host_pools *pools, Skein__HostCapa
 
 bool leftovers_scan_is_due(const struct leftovers_cache *cache)
 {
-    return cache->files == NULL || cache->generation != file_records_generation() ||
-           cache->files->n_disk_files + cache->files->n_leftovers <= FILES_FEW ||
+    if (cache->files == NULL || cache->generation != file_records_generation())
+        return true;
+    if (cache->files->n_kept_copies > 0) /* they must give way in time */
+        return true;
+    return cache->files->n_disk_files + cache->files->n_leftovers <= FILES_FEW ||
            clock_mono() - cache->scanned_at >= SCAN_PERIOD;
 }
 
-void leftovers_scan(virConnectPtr conn, const struct host_pools *pools,
+void leftovers_scan(const struct libvirt_call *call, const struct host_pools *pools,
                     const Skein__HostDetail *detail, struct leftovers_cache *cache)
 {
-    scan(&(struct observation){conn, pools, detail, NULL}, cache);
+    scan(&(struct observation){call->lv, call->conn, pools, detail, NULL}, cache);
+    overlay_scan(call, cache->files);
 }
 
 void leftovers_report(const struct host_pools *pools, const struct leftovers_cache *cache,
@@ -561,7 +597,12 @@ void leftovers_report(const struct host_pools *pools, const struct leftovers_cac
     cap->n_disk_files = copy->n_disk_files;
     cap->leftovers = TAKE_PTR(copy->leftovers);
     cap->n_leftovers = copy->n_leftovers;
-    copy->n_disk_files = copy->n_leftovers = 0;
+    cap->kept_copies = TAKE_PTR(copy->kept_copies);
+    cap->n_kept_copies = copy->n_kept_copies;
+    while (copy->n_unresponsive > 0)
+        ARRAY_PUSH(cap->unresponsive, cap->n_unresponsive,
+                   copy->unresponsive[--copy->n_unresponsive]);
+    copy->n_disk_files = copy->n_leftovers = copy->n_kept_copies = 0;
     skein__host_capability__free_unpacked(copy, NULL);
     cap->has_checks_disks = cap->checks_disks = 1;
     leftovers_offer_directories(pools, cap);

@@ -1,6 +1,7 @@
 /* leftovers_release.c - deletes a source disk that was kept after a move to another site.
  * This host asks the other host's libvirt itself whether the VM runs there with its own copy. */
 #include "agent/core/storage/disk_check.h"
+#include "agent/io/host/storage/kept_copies.h"
 #include "agent/io/libvirt/storage/disks.h"
 #include "proto/base/log.h"
 
@@ -107,6 +108,8 @@ int leftovers_release(struct libvirt *lv, virConnectPtr conn, const struct hv_mo
 {
     _cleanup_(host_pools_done) struct host_pools pools = {0};
     struct file_record record;
+    if (kept_copies_has_path(move->left))
+        return MIN(kept_copies_delete(move->left, false, err), 0);
     if (find_record(move, &record, err) < 0 || check_copy(lv, conn, move->to, &record, err) < 0 ||
         host_pools_read(conn, &pools, err) < 0 || leftovers_lock(err) < 0)
         return -(int)err->code;

@@ -2,6 +2,7 @@
 
 #include "agent/io/definition/xml_backup.h"
 #include "agent/io/definition/xml_priv.h"
+#include "agent/io/libvirt/storage/overlay.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "planner/core/constraints/fit.h"
 #include "proto/base/clock.h"
@@ -28,7 +29,8 @@ static char *find_evidence(const char *text)
 {
     _cleanup_(backup_xml_done) struct backup_xml b = {0};
     struct err ignored; /* an unparsable definition already blocks the migration */
-    if (backup_xml_parse_hold_and_overlays(text, clock_wall(), &b, &ignored) < 0)
+    if (backup_xml_parse_hold_and_overlays(text, clock_wall(), overlay_is_recorded, &b, &ignored) <
+        0)
         return NULL;
     if (b.is_held)
         return hold_evidence(&b);
@@ -54,7 +56,8 @@ void backup_record_overlays(virDomainPtr dom, const char *text)
     _cleanup_(freep) char *persistent = virDomainGetXMLDesc(dom, VIR_DOMAIN_XML_INACTIVE);
     virDomainJobInfo job;
     struct err err = {0};
-    if (persistent == NULL || !backup_xml_update_record(text, persistent, clock_wall(), &element))
+    if (persistent == NULL ||
+        !backup_xml_update_record(text, persistent, clock_wall(), overlay_is_recorded, &element))
         return;
     if (virDomainIsPersistent(dom) <= 0)
         return;

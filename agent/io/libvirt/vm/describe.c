@@ -15,6 +15,7 @@
 #include "agent/io/libvirt/host/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/storage/disks.h"
+#include "agent/io/libvirt/storage/overlay_obstacles.h"
 #include "agent/io/libvirt/vm/backup.h"
 #include "agent/io/libvirt/vm/inherited.h"
 #include "agent/io/libvirt/vm/media.h"
@@ -373,6 +374,7 @@ void libvirt_describe(virDomainPtr dom, const char *text, const Skein__HostCapab
     tpm_require_features(text, pools, d);
     state_describe(dom, text, home, pools, d);
     backup_add_migration_blocker(text, d->vm);
+    overlay_obstacles_describe(dom, text, home, pools, d);
     needs_done(&n);
 }
 

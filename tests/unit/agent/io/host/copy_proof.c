@@ -49,7 +49,8 @@ static void expect_copy(bool is_uploaded)
 {
     struct err err;
     _cleanup_(freep) char *path = xasprintf("%s/copy", directory);
-    const struct expected_copy copy = {path, "/original", .is_uploaded = is_uploaded};
+    const struct expected_copy copy = {path, "/original", .is_uploaded = is_uploaded,
+                                       .is_mirrored = !is_uploaded};
     run("rm -f copy; touch copy");
     assert_ok(copy_proof_expect(UUID, &copy, 1, &err), &err);
     run("cat original >copy");

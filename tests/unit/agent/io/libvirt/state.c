@@ -113,7 +113,7 @@ static struct backup_xml parse_backup(const char *metadata, const char *disks)
     struct err err;
     _cleanup_(freep) char *xml =
         xasprintf("<domain><metadata>%s</metadata><devices>%s</devices></domain>", metadata, disks);
-    assert_ok(backup_xml_parse_hold_and_overlays(xml, NOW, &b, &err), &err);
+    assert_ok(backup_xml_parse_hold_and_overlays(xml, NOW, NULL, &b, &err), &err);
     return b;
 }
 
@@ -153,13 +153,14 @@ static void the_record_follows_the_overlays(void **state _unused_)
     static const char recorded[] = DOMAIN(RECORD("2029-12-31T23:00:00Z", "/top"), "");
     static const char plain[] = DOMAIN("", DISK("1", END));
     char *element = NULL;
-    assert_false(backup_xml_update_record(plain, plain, NOW, &element));
-    assert_true(backup_xml_update_record(overlaid, plain, NOW, &element));
+    assert_false(backup_xml_update_record(plain, plain, NOW, NULL, &element));
+    assert_true(backup_xml_update_record(overlaid, plain, NOW, NULL, &element));
     assert_string_equal(element,
                         "<backup until='2030-01-02T00:00:00Z'><overlay source='/top'/></backup>");
     free(element);
-    assert_false(backup_xml_update_record(overlaid, recorded, NOW, &element)); /* not renewed */
-    assert_true(backup_xml_update_record(plain, recorded, NOW, &element));
+    assert_false(
+        backup_xml_update_record(overlaid, recorded, NOW, NULL, &element)); /* not renewed */
+    assert_true(backup_xml_update_record(plain, recorded, NOW, NULL, &element));
     assert_null(element);
 }
 

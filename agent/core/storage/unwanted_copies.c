@@ -1,0 +1,55 @@
+#include "agent/core/storage/unwanted_copies.h"
+
+#include "agent/core/orders/storage.h"
+#include "agent/core/storage/verbatim.h"
+#include "proto/codec.h"
+
+/* The reports about a VM that has just moved can contradict each other for this long. */
+#define SETTLING_MS 20000
+
+/* An overlay, such as that of a backup, makes the disk a backing file for a while. */
+static bool has_file_named(const Skein__VmDetail *vm, const char *name)
+{
+    for (size_t i = 0; verbatim_image_at(vm, i) != NULL; i++) {
+        const Skein__DiskImage *disk = verbatim_image_at(vm, i);
+        if (disk_is_copy(disk->path, name))
+            return true;
+        for (size_t k = 0; k < disk->n_reads; k++)
+            if (disk_is_copy(disk->reads[k]->path, name))
+                return true;
+    }
+    return false;
+}
+
+static bool is_unwanted(const struct copy_judge *j, const struct view_host *host,
+                        const Skein__KeptCopy *copy)
+{
+    const struct view_host *home = NULL;
+    const Skein__VmDetail *vm = view_vm(j->view, copy->uuid, &home);
+    if (!storage_keeps_copies(j->settings, vm) && vm != NULL)
+        return true;
+    if (llabs(sat_sub(j->wall, sat_signed(copy->since_ms))) < SETTLING_MS)
+        return false;
+    /* The VM was deleted, unless it is on a host that has not reported. */
+    if (vm == NULL)
+        return ha_vm(j->ha, copy->uuid) == NULL;
+    if (vm->pending) /* its disks are not known */
+        return false;
+    /* The VM has come back in another way, or the disk was removed. */
+    return home == host || !has_file_named(vm, copy->name);
+}
+
+Skein__UnwantedCopies *unwanted_copies_find(const struct copy_judge *judge,
+                                            const struct view_host *host)
+{
+    Skein__UnwantedCopies *unwanted = NULL;
+    for (size_t i = 0; host->capability != NULL && i < host->capability->n_kept_copies; i++) {
+        const Skein__KeptCopy *copy = host->capability->kept_copies[i];
+        if (copy->uuid == NULL || copy->name == NULL || !is_unwanted(judge, host, copy))
+            continue;
+        if (unwanted == NULL)
+            unwanted = codec_new_message(&skein__unwanted_copies__descriptor);
+        ARRAY_PUSH(unwanted->copies, unwanted->n_copies, CODEC_COPY(copy));
+    }
+    return unwanted;
+}

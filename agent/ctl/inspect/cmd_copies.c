@@ -1,0 +1,97 @@
+/* skein copies: lists and deletes the disks that hosts keep of VMs that have left. */
+#include <unistd.h>
+
+#include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/inspect/host_files.h"
+#include "agent/ctl/show/table.h"
+#include "agent/ctl/show/text.h"
+#include "proto/canon.h"
+
+struct copies_args {
+    struct sign_args sign;
+    struct file_selection s;
+    bool deletes;
+};
+
+static int64_t count_mib(const json_t *copies)
+{
+    int64_t mib = 0;
+    JSON_EACH (copy, copies)
+        mib = sat_add(mib, MAX(number_at(copy, "size_mib"), (int64_t)0));
+    return mib;
+}
+
+static void print_copies(FILE *to, const json_t *copies, bool wide)
+{
+    static const struct table_column columns[] = {
+        {"HOST", .path = "host"},
+        {"VM", .path = "vm"},
+        {"DISK", .path = "disk"},
+        {"SIZE", .path = "size_mib", .unit = CELL_MIB},
+        {"SINCE", .path = "since"},
+        {"UUID", .path = "uuid", .wide = true},
+        {"PATH", .path = "path", .wide = true},
+    };
+    _cleanup_json_ json_t *list = text_sanitize_json_copy(copies);
+    if (json_array_size(list) == 0)
+        fputs("no kept copies\n", to);
+    else
+        table_print_all(to, columns, ARRAY_SIZE(columns), list, wide);
+}
+
+static int delete_copies(const struct cli *cli, const struct sign_args *sign, json_t *copies,
+                         FILE *to, struct err *err)
+{
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    size_t n = json_array_size(copies), failed = 0;
+    if (n == 0)
+        return 0;
+    if (sign_open(cli, sign, &signer, err) < 0)
+        return -(int)err->code;
+    if (!sign->yes && !confirm("Delete %zu kept %s with %s?", n, n == 1 ? "copy" : "copies",
+                               MIB_TEXT(count_mib(copies))))
+        return err_set(err, ERR_CANCELLED, "nothing was deleted");
+    JSON_EACH (copy, copies) {
+        host_files_delete(cli, signer, copy, number_at(copy, "since_ms"), text_at(copy, "host"),
+                          to);
+        failed += !json_is_true(json_object_get(copy, "deleted"));
+    }
+    if (failed == 0)
+        return 0;
+    return err_set(err, ERR_UNAVAILABLE,
+                   "%zu of %zu copies remain; wake a host that is in standby, and try again",
+                   failed, n);
+}
+
+CLI_COMMAND(
+    cmd_copies, struct copies_args, a, (.name = "copies", .formats = CLI_JSON | CLI_WIDE),
+    "usage: skein copies [--host HOST] [--vm VM] [--delete] [options]\n\n"
+    "List the disks that hosts keep of VMs that have left, so that a move back sends only what\n"
+    "has changed. A kept copy never holds data that a VM needs, and Skein deletes it when its\n"
+    "space is needed. To keep none, run: skein config set storage.keep_copies off\n\n",
+    OPTION("--host HOST", a.s.host, "only the copies on this host"),
+    OPTION("--vm VM", a.s.vm, "only the copies of this VM (name or UUID)"),
+    OPTION("--delete", a.deletes, "delete the listed copies (operator or admin role)"),
+    SIGNING_OPTIONS(a.sign),
+    EXAMPLES("  skein copies\n"
+             "  skein copies --vm web1 --delete\n"))
+{
+    _cleanup_json_ json_t *doc = NULL;
+    int rc;
+    if (a.deletes && (rc = sign_check(cli, &a.sign)) != 0)
+        return rc;
+    if (a.deletes && !a.sign.yes && !isatty(STDIN_FILENO))
+        return cli_usage(cli, "cannot ask for confirmation without a terminal; use --yes");
+    if (host_files_fetch(cli, "kept_copies", &a.s, &doc, err) < 0)
+        return cli_failed(err);
+    json_t *copies = json_object_get(doc, "kept_copies");
+    FILE *to = cli->format == CLI_JSON ? stderr : stdout;
+    if (cli->format != CLI_JSON || a.deletes)
+        print_copies(to, copies, cli->format == CLI_WIDE);
+    if (json_is_true(json_object_get(doc, "partial")))
+        fputs("warning: the leader is not responding; showing only this host's data\n", stderr);
+    rc = a.deletes ? delete_copies(cli, &a.sign, copies, to, err) : 0;
+    if (cli->format == CLI_JSON)
+        cli_print_json(doc);
+    return rc < 0 ? cli_failed(err) : 0;
+}

@@ -1,0 +1,22 @@
+/* host_files.h - selects and deletes the files that GET /v1/leftovers lists. */
+#ifndef SKEIN_AGENT_CTL_INSPECT_HOST_FILES_H
+#define SKEIN_AGENT_CTL_INSPECT_HOST_FILES_H
+
+#include "agent/ctl/common/declare.h"
+
+/* NULL selects any. */
+struct file_selection {
+    const char *site, *host, *vm;
+};
+
+/* Fetches the document, and reduces its member `list` to the selected files. A misspelt name is an
+ * error. */
+int host_files_fetch(const struct cli *cli, const char *list, const struct file_selection *s,
+                     json_t **ret, struct err *err);
+
+/* Asks the file's host to delete it, prints the result, and records it in the file's "deleted" and
+ * "error". since_ms and runs_on are those of the command leftover-release. */
+void host_files_delete(const struct cli *cli, const struct signer *signer, json_t *file,
+                       int64_t since_ms, const char *runs_on, FILE *to);
+
+#endif

@@ -1,0 +1,58 @@
+/* kept_copies.h - the old disks that a host keeps, so that a later move sends only what differs.
+ *
+ * The kept copy of DIRECTORY/NAME is DIRECTORY/.skein-copies/UUID_NAME.kept. Only root can enter
+ * that directory, and a notice replaces the file's first sector, so no tool takes it for an image.
+ * Nothing relies on a kept copy's contents, and it may be deleted at any time. The directory is the
+ * only record. All paths must be on local storage. */
+#ifndef SKEIN_AGENT_IO_HOST_STORAGE_KEPT_COPIES_H
+#define SKEIN_AGENT_IO_HOST_STORAGE_KEPT_COPIES_H
+
+#include <sys/types.h>
+
+#include "proto/base/err.h"
+#include "proto/base/hash.h"
+#include "proto/base/units.h"
+
+#define KEPT_COPIES_DIRECTORY ".skein-copies"
+
+struct kept_copy {
+    char path[1024];
+    char disk[512]; /* the path that the disk had */
+    char uuid[UUID_SIZE];
+    dev_t device;
+    uint64_t bytes; /* that it occupies */
+    msec since;     /* wall clock */
+};
+
+struct kept_copies {
+    struct kept_copy *items; /* oldest first */
+    size_t n, cap;
+};
+
+void kept_copies_done(struct kept_copies *copies);
+/* Adds the kept copies of the disks in this directory. */
+void kept_copies_list(const char *directory, struct kept_copies *copies);
+
+/* Returns "DIRECTORY/.skein-copies/UUID_NAME" with the suffix. The caller frees it. */
+char *kept_copies_format_path(const char *disk, const char *uuid, const char *suffix);
+/* Returns true if the path has the form of a kept copy's. */
+bool kept_copies_has_path(const char *path);
+/* Returns true for a directory that only this process's user can enter. */
+bool kept_copies_is_private(const char *path);
+/* Creates the private directory beside the disk, or verifies that it is private. */
+int kept_copies_make_directory(const char *disk, struct err *err);
+
+/* Returns true if this process can keep and patch a copy of this disk. */
+bool kept_copies_can_add(const char *disk, const char *uuid);
+/* Turns a disk that nothing uses into the VM's kept copy. After a failure, it is where it was. */
+int kept_copies_add(const char *disk, const char *uuid, struct err *err);
+/* Replaces the empty file at the disk's path with the VM's kept copy, which gets the owner, mode
+ * and ACL of that file. Without a usable copy, the file stays empty. */
+void kept_copies_take(const char *disk, const char *uuid);
+/* Deletes the VM's kept copy of this disk, if there is one. */
+void kept_copies_forget(const char *disk, const char *uuid);
+/* Deletes a kept copy, and refuses any other path. Returns 1, or 0 if it was gone already. Unless
+ * `waits` is set, the file system frees the space in the background. */
+int kept_copies_delete(const char *path, bool waits, struct err *err);
+
+#endif

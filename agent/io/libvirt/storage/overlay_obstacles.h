@@ -1,0 +1,21 @@
+/* overlay_obstacles.h - the reasons against an overlay (overlay.h) that only the VM's host can see.
+ * agent/core/storage/difference.h has the others. The functions are thread-safe. */
+#ifndef SKEIN_AGENT_IO_LIBVIRT_STORAGE_OVERLAY_OBSTACLES_H
+#define SKEIN_AGENT_IO_LIBVIRT_STORAGE_OVERLAY_OBSTACLES_H
+
+#include "agent/io/libvirt/storage/disks.h"
+
+/* Sets vm->overlay_obstacle if the VM is active and has local disks, and adds a blocker if an
+ * overlay has remained. The disks must have been described. */
+void overlay_obstacles_describe(virDomainPtr dom, const char *text,
+                                const Skein__HostCapability *home, const struct host_pools *pools,
+                                struct domain_xml *d);
+
+/* Notes how a move with an overlay has ended. After repeated failures, the overlay may be their
+ * cause, so the VM's next moves use the full mirror. */
+void overlay_obstacles_note_result(struct libvirt *lv, const char *uuid, bool has_failed);
+
+/* Returns true if libvirt's AppArmor profile may keep QEMU from merging the overlays again. */
+bool overlay_obstacles_has_apparmor_defect(const char *text, unsigned long libvirt, size_t n_disks);
+
+#endif

@@ -1,0 +1,108 @@
+#!/usr/bin/env bash
+# Moves a running VM with a local disk of random data between two lab hosts, with virsh --copy-storage-all and with Skein.
+# Prints the times, their ratios, the data on the link, the guest's pause and the peak memory. Run it as root.
+#
+# usage: [STEPS="virsh first back cold changed"] difference.sh [DATA_MIB [MBIT [FORMAT]]]    (default: 4096 MiB, 200 Mbit/s, qcow2)
+#
+# first: the destination has no copy. back: 2 % of the blocks have changed. cold: the same with a cold page cache at 1 Gbit/s.
+# changed: all blocks differ. Skein's time lasts from the approval until the plan has ended.
+# shellcheck disable=SC2046,SC2016 # `as` prints several words; the hosts' shells expand their scripts
+set -eu
+# shellcheck source=tests/e2e/lib/lib.sh
+. "$(dirname "$0")/../e2e/lib/lib.sh"
+# shellcheck source=tests/e2e/lib/lab.sh
+. "$(dirname "$0")/../e2e/lib/lab.sh"
+# shellcheck source=tests/e2e/lib/mesh.sh
+. "$(dirname "$0")/../e2e/lib/mesh.sh"
+# shellcheck source=tests/e2e/lib/difference.sh
+. "$(dirname "$0")/../e2e/lib/difference.sh"
+
+DATA_MIB=${1:-4096} MBIT=${2:-200} FORMAT=${3:-qcow2} STEPS=${STEPS:-virsh first back cold changed}
+MEMORY_MIB=32
+here=hv1 there=hv2
+
+now_ms() { echo $((${EPOCHREALTIME/./} / 1000)); }
+set_links() { for host in hv1 hv2; do lab link $host "$1mbit"; done; }
+link_mib() { on $here 'cat /proc/net/dev' | awk 'NR > 2 && $1 != "lo:" { sum += $2 + $10 } END { print int(sum / 1048576) }'; }
+daemons() { on "$1" 'for pid in $(pgrep "^(skein-hostd|libvirtd)"); do cat /proc/$pid/'"$2; done"; }
+written_mib() { daemons $there io | awk '/^wchar/ { sum += $2 } END { print int(sum / 1048576) }'; }
+peak_mib() { daemons "$1" status | awk '/^VmHWM/ { sum += $2 } END { print int(sum / 1024) }'; }
+cpu_ms() { { daemons hv1 stat && daemons hv2 stat; } | awk -v tick="$(getconf CLK_TCK)" '{ sum += $14 + $15 } END { print int(sum * 1000 / tick) }'; }
+swap_hosts() { read -r here there <<<"$there $here"; }
+drop_cache() { on "$1" 'for file in db $(compgen -G ".skein-copies/*.kept" || :); do [ ! -e $file ] || { sync $file; dd if=$file iflag=nocache count=0 status=none; }; done'; }
+
+# Writes 4 KiB to 2 % of the blocks of 64 KiB, through the running QEMU.
+change_blocks() {
+    local i pattern=$((RANDOM % 255 + 1))
+    for ((i = 1; i <= DATA_MIB * 16 / 50; i++)); do
+        echo "qemu-monitor-command db --hmp 'qemu-io -d /machine/peripheral/virtio-disk0/virtio-backend \"write -q -P $pattern $(((i * 50 - 1) << 16)) 4k\"'"
+    done | virsh_on $here >/dev/null
+}
+
+move() { # NAME: sets took_ms, sent_mib and wrote_mib
+    local began link written cpu
+    wait_until 60 ask db $there
+    link=$(link_mib) written=$(written_mib) cpu=$(cpu_ms) began=$(now_ms)
+    approve --wait=7200 >/dev/null
+    took_ms=$(($(now_ms) - began)) sent_mib=$(($(link_mib) - link)) wrote_mib=$(($(written_mib) - written))
+    echo "$1: $took_ms ms${virsh_ms:+, $((took_ms * 1000 / virsh_ms)) per mille of virsh}, $sent_mib MiB on the link, $wrote_mib MiB written," \
+        "CPU $(($(cpu_ms) - cpu)) ms, pause $(moved_mib downtime_ms) ms, peak memory $(peak_mib $here) and $(peak_mib $there) MiB"
+    swap_hosts
+}
+check_ratio() { [ -z "$virsh_ms" ] || check "$1" test $((took_ms * 100)) -le $((virsh_ms * $2)); }
+
+step_virsh() {
+    on $there "qemu-img create -q -f $FORMAT db ${DATA_MIB}M"
+    local began
+    began=$(now_ms)
+    migrate_by_virsh db $here $there --copy-storage-all --tls-destination $there >/dev/null
+    virsh_ms=$(($(now_ms) - began))
+    echo "virsh: $virsh_ms ms, pause $(virsh_on $there domjobinfo db --completed | awk '/^Total downtime/ { print $3 }') ms"
+    on $here "rm db"
+    swap_hosts
+}
+
+step_first() {
+    move "a first move"
+    check_ratio "a first move takes at most 1.1 times as long as virsh" 110
+}
+
+step_back() {
+    change_blocks
+    move "back, 2 % changed"
+    check_ratio "a move back takes at most 0.1 of virsh's time" 10
+    check "it sends at most 5 % of the disk" test $((sent_mib * 20)) -le "$DATA_MIB"
+    check "and writes at most 5 %" test $((wrote_mib * 20)) -le "$DATA_MIB"
+}
+
+step_cold() {
+    local began read_ms sum_ms
+    set_links 1000
+    change_blocks
+    drop_cache $here
+    began=$(now_ms)
+    on $here "cat db >/dev/null"
+    read_ms=$(($(now_ms) - began))
+    sum_ms=$((read_ms + (DATA_MIB / 50 + MEMORY_MIB) * 8389 / 1000))
+    drop_cache $here && drop_cache $there
+    virsh_ms='' move "back, cold cache, 1 Gbit/s"
+    echo "one local read: $read_ms ms; with the changes and the memory: $sum_ms ms"
+    check "with a cold cache, it takes at most 1.3 times that sum" test $((took_ms * 10)) -le $((sum_ms * 13))
+    set_links "$MBIT"
+}
+
+step_changed() {
+    on $there "head -c ${DATA_MIB}M /dev/urandom | dd of=\$(echo .skein-copies/*.kept) bs=1M conv=notrunc status=none"
+    move "completely changed"
+    check_ratio "a disk that has changed completely takes at most 1.1 times as long as virsh" 110
+}
+
+agents_of_own 2
+add_shut_off $here db
+make_disk $here db "$FORMAT" 0 "$DATA_MIB"
+attach $here db vda db "$FORMAT"
+virsh_on $here start db >/dev/null
+set_links "$MBIT"
+virsh_ms=
+echo "$DATA_MIB MiB of data in $FORMAT at $MBIT Mbit/s"
+for step in $STEPS; do "step_$step"; done

@@ -1,0 +1,165 @@
+/* Kept copies, and the patches that make one equal to another file. */
+#include "tests/lib/test.h"
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/io/host/storage/kept_copies.h"
+#include "agent/io/host/storage/patch_target.h"
+#include "proto/base/fd.h"
+
+#define UUID "00000000-0000-4000-8000-000000000001"
+#define KEPT KEPT_COPIES_DIRECTORY "/" UUID "_disk.kept"
+#define FILE_BYTES_MAX (20 * CHECKSUM_BLOCK_BYTES)
+
+static char directory[] = "/tmp/skein-kept-copies-XXXXXX";
+static char *disk;
+
+static void run(const char *command)
+{
+    assert_int_equal(system(command), 0);
+}
+
+static int enter_directory(void **state _unused_)
+{
+    if (mkdtemp(directory) == NULL)
+        return -1;
+    disk = xasprintf("%s/disk", directory);
+    return chdir(directory);
+}
+
+static int remove_directory(void **state _unused_)
+{
+    _cleanup_(freep) char *command = xasprintf("rm -r %s", directory);
+    free(disk);
+    return system(command);
+}
+
+static void kept_copy_is_private_and_no_image(void **state _unused_)
+{
+    struct err err;
+    _cleanup_(kept_copies_done) struct kept_copies copies = {0};
+    run("head -c 1M /dev/urandom | tee original >disk; chmod 644 disk");
+    assert_ok(kept_copies_add(disk, UUID, &err), &err);
+    run("test ! -e disk && test $(stat -c %a " KEPT ") = 600 && ! cmp -s -n 4 original " KEPT);
+    kept_copies_list(directory, &copies);
+    assert_int_equal(copies.n, 1);
+    assert_string_equal(copies.items[0].disk, disk);
+    assert_string_equal(copies.items[0].uuid, UUID);
+
+    run("touch disk; chmod 640 disk");
+    kept_copies_take(disk, UUID);
+    run("test $(stat -c %a disk) = 640 && cmp -i 512 original disk");
+}
+
+static void linked_file_is_never_changed(void **state _unused_)
+{
+    struct err err;
+    run("cp original disk; ln disk link");
+    assert_true(kept_copies_add(disk, UUID, &err) < 0);
+    run("mv disk " KEPT "; touch disk");
+    kept_copies_take(disk, UUID);
+    run("test ! -s disk && cmp original link && rm link");
+}
+
+static void only_kept_copies_are_deleted(void **state _unused_)
+{
+    struct err err;
+    _cleanup_(freep) char *kept = xasprintf("%s/" KEPT, directory);
+    _cleanup_(freep) char *beside = xasprintf("%s/" UUID "_disk.kept", directory);
+    run("touch disk " KEPT " " UUID "_disk.kept");
+    assert_int_equal(kept_copies_delete(disk, true, &err), -ERR_INVALID);
+    assert_int_equal(kept_copies_delete(beside, true, &err), -ERR_INVALID);
+    assert_int_equal(kept_copies_delete(kept, true, &err), 1);
+    assert_int_equal(kept_copies_delete(kept, true, &err), 0);
+    run("test -e disk && test ! -e " KEPT);
+}
+
+static struct patch_target *open_target(void)
+{
+    struct err err;
+    struct patch_target *t = NULL;
+    run("rm -f disk sums; cp original disk");
+    assert_ok(patch_target_open(disk, "sums", &t, &err), &err);
+    return t;
+}
+
+static void resize(struct patch_target *t, uint64_t size, bool is_allocated)
+{
+    struct err err;
+    int more;
+    assert_ok(patch_target_resize(t, size, is_allocated, &err), &err);
+    while ((more = patch_target_read_ahead(t, &err)) != 0)
+        assert_true(more > 0);
+}
+
+static bool go_on(const struct checksum_block *block _unused_, void *arg _unused_)
+{
+    return true;
+}
+
+static uint64_t draw(uint64_t *seed, uint64_t below)
+{
+    *seed = *seed * UINT64_C(6364136223846793005) + 1;
+    return (*seed >> 33) % below;
+}
+
+/* The checksum that is kept up to date piece by piece must be that of reading the whole file. */
+static void checksum_follows_every_patch(void **state _unused_)
+{
+    _cleanup_(freep) char *data = xmalloc(CHECKSUM_BLOCK_BYTES);
+    for (uint64_t round = 1; round <= 20; round++) {
+        struct err err;
+        struct file_record record;
+        char expected[HASH_HEX_SIZE];
+        uint64_t seed = round;
+        struct patch_target *t = open_target();
+        for (int pass = 0; pass < 3; pass++) {
+            uint64_t size = 1 + draw(&seed, FILE_BYTES_MAX);
+            resize(t, size, draw(&seed, 2) == 0);
+            for (uint64_t at = draw(&seed, size); at < size;
+                 at += draw(&seed, FILE_BYTES_MAX / 4)) {
+                uint64_t length = 1 + draw(&seed, CHECKSUM_BLOCK_BYTES);
+                memset(data, (int)draw(&seed, 3), CHECKSUM_BLOCK_BYTES);
+                assert_ok(patch_target_write(t, at, MIN(length, size - at),
+                                             data[0] == 2 ? NULL : data, &err),
+                          &err);
+            }
+        }
+        assert_ok(patch_target_read_back(t, &err), &err);
+        assert_ok(file_record_init(disk, UUID, "vm", FILE_KIND_DISK_COPY, &record, &err), &err);
+        assert_ok(patch_target_finish(t, &record, &err), &err);
+        patch_target_free(t);
+        _cleanup_(closep) int fd = open(disk, O_RDONLY | O_CLOEXEC);
+        assert_ok(checksum_compute(fd, go_on, NULL, expected, &err), &err);
+        assert_string_equal(record.checksum, expected);
+    }
+}
+
+static void other_writer_ends_the_patching(void **state _unused_)
+{
+    static const char *const commands[] = {
+        "truncate -s 1000 disk",
+        "touch -r disk time; echo x | dd of=disk conv=notrunc status=none; touch -r time disk"};
+    for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
+        struct err err;
+        struct patch_target *t = open_target();
+        resize(t, FILE_BYTES_MAX, false);
+        assert_int_equal(patch_target_write(t, FILE_BYTES_MAX, 1, "x", &err), -ERR_INVALID);
+        run(commands[i]);
+        assert_int_equal(patch_target_write(t, 0, 1, "x", &err), -ERR_CONFLICT);
+        patch_target_free(t);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(kept_copy_is_private_and_no_image),
+        cmocka_unit_test(linked_file_is_never_changed),
+        cmocka_unit_test(only_kept_copies_are_deleted),
+        cmocka_unit_test(checksum_follows_every_patch),
+        cmocka_unit_test(other_writer_ends_the_patching),
+    };
+    return cmocka_run_group_tests(tests, enter_directory, remove_directory);
+}
