@@ -53,7 +53,16 @@ function copiedFiles({ files, from, parameters: how = {} }) {
   if (!files) return how.copy_storage && 'The VM’s local disks are copied.'
   const size = `${how.copy_storage === 'incremental' ? 'up to ' : ''}${memory(files.reduce((sum, file) => sum + file.mib, 0))}`
   const deleted = files.filter((file) => file.deleted).map((file) => file.path)
-  return `Skein copies ${size} of disk data, then deletes ${deleted.join(', ') || 'no file'} on ${from}.`
+  const unchanged = files.reduce((sum, file) => sum + (file.unchanged_mib ?? 0), 0)
+  const reason = files.find((file) => file.full_copy_reason)?.full_copy_reason
+  return [
+    `Skein copies ${size} of disk data, then deletes ${deleted.join(', ') || 'no file'} on ${from}.`,
+    files.some((file) => file.deleted && 'unchanged_mib' in file) && 'That host keeps a private copy for a later move.',
+    unchanged > 0 && `The destination already has about ${memory(unchanged)}.`,
+    reason && `All is sent, because ${reason}.`,
+  ]
+    .filter(Boolean)
+    .join(' ')
 }
 
 /** @param {Action} action */

@@ -55,7 +55,7 @@
  * @property {{host: string, cost?: number, message?: string}[]} [alternatives]
  * @property {number} [hosts_fit]
  * @property {{downtime_ms?: number | null, tls?: boolean, rdma?: boolean, zstd_level?: number, compression?: string | null, parallel?: number, mode?: string, copy_storage?: string | null, concurrent?: number, accept_loss?: string[]}} [parameters]
- * @property {{disk: string, path: string, mib: number, deleted: boolean}[]} [files]
+ * @property {{disk: string, path: string, mib: number, deleted: boolean, unchanged_mib?: number, full_copy_reason?: string}[]} [files]
  * @property {string[]} [overrides]
  *
  * @typedef {{vms: number, used_cores: number | null, memory_mib: number, vcpus: number}} Load

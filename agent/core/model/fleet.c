@@ -5,6 +5,7 @@
 #include "agent/core/model/connectivity.h"
 #include "agent/core/model/external.h"
 #include "agent/core/model/file_params.h"
+#include "agent/core/model/fleet_copies.h"
 #include "agent/core/model/fleet_files.h"
 #include "agent/core/model/learn.h"
 #include "agent/core/model/reported.h"
@@ -349,6 +350,7 @@ struct fleet_model *fleet_build(const struct view *view, const struct state *sta
         add_failed_arrivals(fleet, state, s->now.wall);
     external_put(fleet, s->conf->external, s->now.mono);
     fleet_add_files(fleet, view);
+    fleet_add_kept_copies(fleet, view, state, s);
     if (json_object_get(fleet->terms, "site_links") != NULL)
         fleet_add_disk_sizes(fleet, view);
     return fleet;

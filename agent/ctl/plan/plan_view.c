@@ -27,11 +27,17 @@ char *plan_asks_of(const json_t *body, const char *action)
 char *plan_describe_file_transfers(const json_t *action)
 {
     const json_t *files = json_object_get(action, "files");
-    int64_t mib = 0;
+    int64_t mib = 0, unchanged_mib = 0;
+    bool keeps_copy = false;
+    const char *reason = NULL;
     _cleanup_(buf_done) struct buf deleted = {0};
     _cleanup_(buf_done) struct buf spare = {0};
     JSON_EACH (file, files) {
         mib = sat_add(mib, MAX(number_at(file, "mib"), 0));
+        unchanged_mib = sat_add(unchanged_mib, MAX(number_at(file, "unchanged_mib"), 0));
+        if (json_object_get(file, "unchanged_mib") != NULL && json_path_is_true(file, "deleted"))
+            keeps_copy = true;
+        reason = text_or(file, "full_copy_reason", reason);
         if (json_path_is_true(file, "if_missing"))
             buf_addf(&spare, "; copies %s if needed", text_or(file, "path", "?"));
         if (json_path_is_true(file, "deleted"))
@@ -39,6 +45,14 @@ char *plan_describe_file_transfers(const json_t *action)
     }
     if (json_array_size(files) == 0)
         return xstrdup("");
+    if (keeps_copy)
+        buf_addf(&spare, "; %s keeps a private copy for a later move",
+                 text_or(action, "from", "?"));
+    if (unchanged_mib > 0)
+        buf_addf(&spare, "; %s already has about %s", text_or(action, "to", "?"),
+                 MIB_TEXT(unchanged_mib));
+    if (reason != NULL)
+        buf_addf(&spare, "; all is sent, because %s", reason);
     bool is_incremental = json_path_equals(action, "parameters.copy_storage", "incremental");
     return xasprintf("copies %s%s of disk data, then deletes %s on %s%s",
                      is_incremental ? "up to " : "", MIB_TEXT(mib),

@@ -5,6 +5,7 @@
 
 #include "planner/core/constraints/destinations.h"
 #include "planner/core/constraints/drawbacks.h"
+#include "planner/core/model/kept_copies.h"
 #include "planner/core/model/thermal_model.h"
 #include "proto/base/util.h"
 
@@ -342,6 +343,8 @@ static int64_t pair_cost(void *ctx, int vm, int host)
     cost += lower_wish_cost(l, vm, host) + lower_thermal_cost(l, vm, host);
     cost += destinations_condition_cost(l->p->fitness_costs, host);
     cost += lower_drawback_cost(l, vm, host);
+    cost +=
+        sat_mul(w->move_gib, kept_copies_forgone_mib(&l->m->vms[vm], &l->m->hosts[host])) / 1024;
     if (l->p->judge != NULL && l->p->judge_only_filters)
         return l->p->judge_adds_no_cost ? cost : cost + w->score * 100;
     const struct planner_verdict *v = w->score != 0 ? verdicts_ask(l->verdicts, vm, host) : NULL;

@@ -225,16 +225,26 @@ struct model_need {
     const char *offer;     /* "secret:UUID", as the host that has it says */
 };
 
+/* A host's old copy of a file, from when the VM left that host (kept_copies.h). */
+struct model_kept_copy {
+    const char *host;
+    int64_t unchanged_mib; /* an estimate */
+};
+
 /* A local file or device that a disk copy brings to the destination. */
 struct model_file {
     const char *disk, *path; /* "vda" */
     const char *directory;   /* the directory part of `path` */
     const char *pool;        /* the pool, if the VM refers to the file as a volume; or NULL */
     int64_t mib;
-    int64_t growth_mib;   /* by how much a thin disk can still grow; may be unknown */
-    enum tri read_only;   /* TRI_YES: the file is copied only if the destination lacks it */
-    enum tri deleted;     /* TRI_YES: the source deletes its file after the copy */
-    enum tri needs_holes; /* TRI_YES: the copy is refused if it would not stay sparse */
+    int64_t growth_mib;     /* by how much a thin disk can still grow; may be unknown */
+    enum tri read_only;     /* TRI_YES: the file is copied only if the destination lacks it */
+    enum tri deleted;       /* TRI_YES: the source deletes its file after the copy */
+    enum tri needs_holes;   /* TRI_YES: the copy is refused if it would not stay sparse */
+    enum tri by_difference; /* TRI_YES: only what differs is sent, and the source keeps a copy */
+    const char *full_copy_reason; /* why that is not so for a running VM; or NULL */
+    struct model_kept_copy *kept_copies;
+    int n_kept_copies;
 };
 
 /* The sites to which a VM may go. The caller of the planner widens it; a snapshot cannot. */

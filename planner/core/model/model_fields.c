@@ -409,6 +409,17 @@ const struct field_shape model_device_shape = {
 
 #define FILE_FIELD(member) offsetof(struct model_file, member)
 
+static const struct field kept_copy_fields[] = {
+    {"host", FIELD_STRING, offsetof(struct model_kept_copy, host), NULL},
+    {"unchanged_mib", FIELD_FLOOR, offsetof(struct model_kept_copy, unchanged_mib), NULL},
+    {0},
+};
+
+static const struct field_shape kept_copy_shape = {
+    .fields = kept_copy_fields,
+    .size = sizeof(struct model_kept_copy),
+};
+
 static const struct field file_fields[] = {
     {"disk", FIELD_STRING, FILE_FIELD(disk), NULL},
     {"path", FIELD_STRING, FILE_FIELD(path), NULL},
@@ -418,6 +429,9 @@ static const struct field file_fields[] = {
     {"read_only", FIELD_BOOL, FILE_FIELD(read_only), NULL},
     {"deleted", FIELD_BOOL, FILE_FIELD(deleted), NULL},
     {"needs_holes", FIELD_BOOL, FILE_FIELD(needs_holes), NULL},
+    {"by_difference", FIELD_BOOL, FILE_FIELD(by_difference), NULL},
+    {"full_copy_reason", FIELD_STRING, FILE_FIELD(full_copy_reason), NULL},
+    {"kept_copies", FIELD_LIST, LIST_AT(struct model_file, kept_copies), &kept_copy_shape},
     {0},
 };
 

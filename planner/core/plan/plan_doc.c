@@ -7,6 +7,7 @@
 #include "planner/core/constraints/fit_sites.h"
 #include "planner/core/constraints/side_effects.h"
 #include "planner/core/constraints/sleeping_reserve.h"
+#include "planner/core/model/kept_copies.h"
 #include "planner/core/model/way.h"
 #include "planner/core/plan/rule_changes.h"
 #include "planner/core/plan/speed_limit.h"
@@ -67,6 +68,17 @@ static bool copies_file(const struct model *m, const struct planner_action *a,
            fit_copy_would_send_file(&m->vms[a->vm], file, &m->hosts[a->to]);
 }
 
+static void put_difference(json_t *o, const struct model_file *file,
+                           const struct migration_choice *how, const struct model_host *to)
+{
+    if (kept_copies_apply(file, how))
+        json_put_integer(o, "unchanged_mib", kept_copies_file_mib(file, to));
+    else if (file->by_difference == TRI_YES)
+        json_put_string(o, "full_copy_reason", migration_find_difference_obstacle(how));
+    else if (file->full_copy_reason != NULL)
+        json_object_set_new(o, "full_copy_reason", words(file->full_copy_reason));
+}
+
 /* Lists the files that the action copies, and whether the source deletes each one afterwards. */
 static void put_files(json_t *o, const struct model *m, const struct planner_action *a)
 {
@@ -85,10 +97,12 @@ static void put_files(json_t *o, const struct model *m, const struct planner_act
                                  true));
             continue;
         }
-        append(json_put_array(o, "files"),
-               json_pack("{s:o, s:o, s:I, s:b}", "disk", words(file->disk), "path",
-                         words(file->path), "mib", (json_int_t)file->mib, "deleted",
-                         file->deleted == TRI_YES && !keeps));
+        json_t *entry =
+            json_pack("{s:o, s:o, s:I, s:b}", "disk", words(file->disk), "path", words(file->path),
+                      "mib", (json_int_t)file->mib, "deleted", file->deleted == TRI_YES && !keeps);
+        if (a->type == PLAN_MIGRATE)
+            put_difference(entry, file, &a->how, &m->hosts[a->to]);
+        append(json_put_array(o, "files"), entry);
     }
 }
 

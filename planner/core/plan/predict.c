@@ -4,6 +4,7 @@
 
 #include "planner/core/model/defects.h"
 #include "planner/core/model/handover_time.h"
+#include "planner/core/model/kept_copies.h"
 #include "planner/core/model/rekey.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/model/way.h"
@@ -11,6 +12,7 @@
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 
+#define DISK_READ_MIB_S 500 /* reading and hashing; what a SATA SSD delivers */
 #define SWITCH_MS 40
 #define SITE_SWITCH_MS 300 /* more between sites, for the round trips while the guest is paused */
 /* TLS and framing leave about nine tenths of a link. */
@@ -222,13 +224,21 @@ static int64_t allowed_downtime(const struct model_vm *vm)
                                    : DEFAULT_DOWNTIME_MS;
 }
 
-static void add_storage(const struct model_vm *vm, int64_t kib_s,
+static void add_storage(const struct model_vm *vm, const struct model_host *to, int64_t kib_s,
                         const struct migration_choice *how, struct planner_estimate *ret)
 {
     int64_t mib = vm->local_disk_mib == QUANTITY_UNKNOWN ? 0 : vm->local_disk_mib;
     /* If the VM has no local disk, add up the sizes of the files that are copied. */
     for (int i = 0; i < vm->n_files && vm->local_disk_mib <= 0; i++)
         mib = sat_add(mib, vm->files[i].mib);
+    int64_t read_mib = 0, unchanged_mib = 0;
+    for (int i = 0; i < vm->n_files; i++) {
+        if (!kept_copies_apply(&vm->files[i], how))
+            continue;
+        read_mib = sat_add(read_mib, vm->files[i].mib);
+        unchanged_mib = sat_add(unchanged_mib, kept_copies_file_mib(&vm->files[i], to));
+    }
+    mib -= MIN(unchanged_mib, mib);
     ret->mib = sat_add(ret->mib, mib);
     /* QEMU copies the disks in one thread. */
     int64_t ms = ms_for(sat_mul(mib, 1024), MIN(kib_s, (int64_t)PARALLEL_FROM_MIB_S * 1024));
@@ -240,8 +250,11 @@ static void add_storage(const struct model_vm *vm, int64_t kib_s,
         int64_t share_mib_s = MAX(how->bandwidth_mib_s / vm->local_disks, (int64_t)1);
         ms = MAX(ms, ms_for(sat_mul(vm->largest_disk_mib, 1024), share_mib_s * 1024));
     }
-    if (migration_is_verbatim_copy(how)) /* the source reads every file back */
-        ms = sat_mul(ms, 2);
+    /* Reading overlaps with sending. Without a recent copy, a running VM's disks are read twice. */
+    int64_t read_ms = ms_for(sat_mul(read_mib, 1024), (int64_t)DISK_READ_MIB_S * 1024);
+    ms = MAX(ms, read_ms);
+    if (!migration_is_verbatim_copy(how) && unchanged_mib < read_mib / 8 * 7)
+        ms = sat_add(ms, read_ms);
     ret->ms = sat_add(ret->ms, ms);
 }
 
@@ -405,7 +418,7 @@ static void estimate(const struct model_vm *vm, struct route r, int64_t kib_s,
         ret->mib = MAX(sat_mul(ret->mib, ratio) / 1000, 1);
     }
     if (how->storage != MIGRATE_STORAGE_NONE)
-        add_storage(vm, kib_s, how, ret);
+        add_storage(vm, &r.m->hosts[r.to], kib_s, how, ret);
 }
 
 /* Chooses parallel connections if one is not safe. Returns true if *how has changed. */
@@ -688,5 +701,5 @@ void predict_as_asked(const struct model *m, int v, int from, int to,
         *ret = series(guest_of(vm, kib_s), kib_s, setup, how, how->auto_converge);
     ret->downtime_ms = sat_add(ret->downtime_ms, handover_ms(vm, how));
     if (how->storage != MIGRATE_STORAGE_NONE)
-        add_storage(vm, kib_s, how, ret);
+        add_storage(vm, &m->hosts[to], kib_s, how, ret);
 }

@@ -1,6 +1,7 @@
 /* shut_off.c - chooses new hosts for shut-off VMs, which take no capacity except for the space
  * of their local files, and need no search. */
 #include "planner/core/constraints/drawbacks.h"
+#include "planner/core/model/kept_copies.h"
 #include "planner/core/model/storage_rule.h"
 #include "planner/core/plan/applied.h"
 #include "planner/worker/plan/planning_priv.h"
@@ -89,6 +90,7 @@ struct destination {
     bool copies;     /* the VM's files must be copied */
     int growth_rank; /* see drawbacks_rank_growth() */
     milli preference;
+    int64_t kept_mib; /* of the VM's disks, which need not be sent */
     int64_t free_memory_mib;
 };
 
@@ -102,6 +104,8 @@ static bool is_better(const struct destination *a, const struct destination *bes
         return a->growth_rank < best->growth_rank;
     if (a->preference != best->preference)
         return a->preference > best->preference;
+    if (a->kept_mib != best->kept_mib)
+        return a->kept_mib > best->kept_mib;
     return a->free_memory_mib > best->free_memory_mib;
 }
 
@@ -167,6 +171,7 @@ void planning_place_shut_off_vms(const struct model *m, const json_t *destinatio
             struct destination to = {.host = h,
                                      .growth_rank = drawbacks_rank_growth(after, vm, h),
                                      .preference = shared_preference(s, NULL, vm, h),
+                                     .kept_mib = kept_copies_vm_mib(&m->vms[vm], &m->hosts[h]),
                                      .free_memory_mib = mib[h]};
             struct fit_refusal why = {0};
             if (!is_better(&to, &best))
