@@ -90,11 +90,25 @@ static void follow_clock(struct node *node, const struct hv_clock *seen)
     node->clock_agreed = seen->wall;
 }
 
+/* The leader needs each host's protocol version, but a capability requires a working hypervisor.
+ * This sends the version alone, in a capability without a host. */
+static void send_protocol_version(struct step *s, const char *to)
+{
+    Skein__HostCapability version = SKEIN__HOST_CAPABILITY__INIT;
+    Skein__Frame frame = SKEIN__FRAME__INIT;
+    CODEC_SET(&version, speaks, upgrade_get_own_version(s->conf));
+    frame.kind_case = SKEIN__FRAME__KIND_CAPABILITY;
+    frame.capability = &version;
+    effect_send(s, to, &frame);
+}
+
 void node_send_capability(const struct node *node, struct step *s, const char *to)
 {
     const struct view_host *own = view_find(node->view, s->conf->host);
-    if (own == NULL || own->capability == NULL)
+    if (own == NULL || own->capability == NULL) {
+        send_protocol_version(s, to);
         return;
+    }
     Skein__Frame frame = SKEIN__FRAME__INIT;
     frame.kind_case = SKEIN__FRAME__KIND_CAPABILITY;
     frame.capability = (Skein__HostCapability *)own->capability;
@@ -109,19 +123,12 @@ static void send_capability_to_all(const struct node *node, struct step *s)
             node_send_capability(node, s, host->name);
 }
 
-/* The leader needs each host's protocol version, but a capability requires a working hypervisor.
- * This sends the version alone, in a capability without a host. */
-static void send_protocol_version(struct node *node, struct step *s)
+static void send_protocol_version_to_all(struct node *node, struct step *s)
 {
-    Skein__HostCapability version = SKEIN__HOST_CAPABILITY__INIT;
-    Skein__Frame frame = SKEIN__FRAME__INIT;
-    CODEC_SET(&version, speaks, upgrade_get_own_version(s->conf));
-    frame.kind_case = SKEIN__FRAME__KIND_CAPABILITY;
-    frame.capability = &version;
-    view_protocol_version(node->view, s->conf->host, version.speaks);
+    view_protocol_version(node->view, s->conf->host, upgrade_get_own_version(s->conf));
     FOR_EACH_VIEW_HOST (host, node->view)
         if (view_has_connection(host))
-            effect_send(s, host->name, &frame);
+            send_protocol_version(s, host->name);
 }
 
 Skein__HostSummary *node_own_summary(struct node *node, struct step *s)
@@ -311,7 +318,7 @@ void node_own_observed(struct node *node, struct step *s, const struct hv_result
     if (ok)
         take_detail(node, s, result);
     else
-        send_protocol_version(node, s);
+        send_protocol_version_to_all(node, s);
     if (node->confirms_order)
         node_tell_at_once(node, s);
     tell(node, s); /* now, so that nobody wakes for it */
