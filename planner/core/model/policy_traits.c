@@ -8,13 +8,22 @@ static bool mentions(const char *source, size_t len, const char *word)
     return memmem(source, len, word, strlen(word)) != NULL;
 }
 
-/* Returns true if the word may name a table's field: .word, :word, "word" or word =. */
+static bool follows_objective(const char *source, const char *at)
+{
+    static const char prefix[] = "objective.";
+    size_t len = strlen(prefix);
+    return (size_t)(at - source) >= len && memcmp(at - len, prefix, len) == 0;
+}
+
+/* Returns true if the word may name a field of the policy: .word, :word, "word" or word =. */
 static bool mentions_field(const char *source, size_t len, const char *word)
 {
     const char *end = source + len;
     size_t word_len = strlen(word);
     for (const char *at = source; (at = memmem(at, (size_t)(end - at), word, word_len)) != NULL;
          at += word_len) {
+        if (follows_objective(source, at))
+            continue;
         const char *next = at + word_len;
         while (next < end && strchr(" \t\r\n", *next) != NULL)
             next++;
@@ -46,7 +55,7 @@ struct policy_traits policy_traits_from_hooks(char *const *hooks, size_t n_hooks
 
 struct policy_traits policy_traits_from_source(const char *source, size_t len)
 {
-    static const char *const hooks[] = {"trigger", "allow", "prefer", "limits"};
+    static const char *const hooks[] = {"trigger", "allow", "prefer"};
     struct policy_traits traits = {.guards = mentions(source, len, "guards")};
     if (!policy_text_has_api_2(source, len)) {
         traits.has_trigger = true;
@@ -55,8 +64,9 @@ struct policy_traits policy_traits_from_source(const char *source, size_t len)
     for (size_t i = 0; i < ARRAY_SIZE(hooks); i++)
         if (mentions(source, len, hooks[i]))
             add_hook(&traits, hooks[i]);
-    /* Many comments contain this word, and a drain policy may wait long for its first run. */
+    /* These words are common elsewhere, and a drain policy may wait long for its first run. */
     traits.has_plan = mentions_field(source, len, "plan");
+    traits.has_shared_hooks |= mentions_field(source, len, "limits");
     return traits;
 }
 
