@@ -47,8 +47,8 @@ def write_trace(directory: pathlib.Path, n_vms: int) -> None:
         for host in hosts:
             host["cpu"]["used_cores"] = round(sum(vm["cpu_used_cores"] for vm in vms if vm["host"] == host["name"]), 3)
         at = datetime.datetime(2026, 11, 24, 12) + datetime.timedelta(minutes=5 * sample)
-        snapshot = {"schema": "skein.snapshot/1", "taken_at": at.strftime("%Y-%m-%dT%H:%M:%SZ"), "seed": 1, "hosts": hosts,
-                    "vms": vms, "decision_state": {"active": [{"name": name} for name in ACTIVE]}}
+        snapshot = {"schema": "skein.snapshot/1", "taken_at": at.strftime("%Y-%m-%dT%H:%M:%SZ"), "seed": 1,
+                    "hosts": hosts, "vms": vms, "decision_state": {"active": [{"name": name} for name in ACTIVE]}}
         (directory / f"{sample:04}.json").write_text(json.dumps(snapshot, separators=(",", ":"), sort_keys=True))
 
 
@@ -81,8 +81,8 @@ def main() -> int:
                 old_seconds, old_result = measure(args.baseline, arguments)
                 seconds, result = measure(args.skein, arguments)
                 ratio = seconds / old_seconds
-                print(f"{arguments[0]:8} {n_vms:3} VMs: {seconds:.2f} s instead of {old_seconds:.2f} s, ratio {ratio:.2f}, "
-                      f"{'equal' if result == old_result else 'DIFFERENT'} results", flush=True)
+                print(f"{arguments[0]:8} {n_vms:3} VMs: {seconds:.2f} s instead of {old_seconds:.2f} s, "
+                      f"ratio {ratio:.2f}, {'equal' if result == old_result else 'DIFFERENT'} results", flush=True)
                 if ratio > TARGET or result != old_result:
                     status = 1
     return status
