@@ -233,8 +233,10 @@ static void check_start(struct checker *c, const char *id, const json_t *a)
         find(c, id, FIT_ORDER, "%s is in standby", c->w.hosts[to].name);
     if (vm->memory < 0 || vm->vcpus < 0)
         find(c, id, FIT_MOVABLE, "the memory size or vCPU count of %s is not known", name);
+    /* The check of an earlier migration has made sure that the VM's local disks come along. */
+    bool has_arrived = vm->at == to && to != vm->home;
     const char *problem = vm->home < 0 ? "the VM's previous host is not known"
-                                       : world_incompatible(&c->w, v, vm->home, to, false);
+                                       : world_incompatible(&c->w, v, vm->home, to, has_arrived);
     if (problem != NULL)
         find(c, id, FIT_COMPATIBILITY, "%s on %s: %s", name, c->w.hosts[to].name, problem);
     if (vm->home >= 0)

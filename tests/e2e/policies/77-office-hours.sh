@@ -28,6 +28,7 @@ check "and hv4 passes it" skein plan approve "$(cat "$WORK/plan")" --yes --wait=
 for vm in shared auto; do lab guest add $vm --host hv4 --memory 64 --tag power_policy=office_hours; done
 lab guest add local --host hv4 --memory 64 --disk none --tag power_policy=office_hours
 lab exec hv4 sh -ec 'qemu-img create -q -f raw /var/lib/libvirt/images/local.img 8M; chmod 666 /var/lib/libvirt/images/local.img
+    printf payload | dd of=/var/lib/libvirt/images/local.img conv=notrunc status=none
     virsh -q attach-disk local /var/lib/libvirt/images/local.img vdb --config; virsh -q autostart auto
     virsh -q destroy local; virsh -q start local'
 lab guest add manual --host hv1 --memory 64 --tag power_policy=office_hours
@@ -69,8 +70,14 @@ check "hv4 takes no VMs" skein host cordon hv4 $(as operator)
 check "the policy is switched off" skein policy off office_hours $(as admin)
 check "the leader starts a VM on another host" wait_until 90 vm_is shared running
 check "and reports the VM that cannot leave" wait_until 60 prints "cannot start local" skein status
-check "hv4 takes VMs again" skein host uncordon hv4 $(as operator)
-check "all VMs run again" wait_until 60 all_are running
+check "its disk may be copied" skein config set storage.local drain $(as admin)
+check "all VMs run again" wait_until 90 all_are running
+has_moved_with_disk() {
+    local host
+    host=$(skein vm list -o json | jq -r '.vms[] | select(.name == "local").host')
+    [ "$host" != hv4 ] && prints payload lab exec "$host" head -c 7 /var/lib/libvirt/images/local.img
+}
+check "that VM has started on another host, with its data" has_moved_with_disk
 check "the VM that a user has stopped stays off" guest_is manual hv1 "shut off"
 check "nothing is reported" wait_until 30 omits SKEIN_VM_NOT_STARTED skein status
 check "no sanitizer complains" sanitizer_is_silent
