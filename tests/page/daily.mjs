@@ -344,7 +344,7 @@ await run({
     await shows(page, 'tbody', /onerror.*hv[1235]running/)
     say((await guests()).every((one) => one.running === 1 && one.host !== 'hv4'), 'the failure is confirmed, and all VMs run again')
     await openVm(MARKUP)
-    await shows(page, 'main', /High availability protected/)
+    await shows(page, 'main', /Skein restarted it on hv.*High availability protected/)
     await check('restarted vm')
   },
   async end() {

@@ -62,6 +62,9 @@ await run({
     await page.reload()
     await page.waitForSelector('.host')
     const sizes = await page.evaluate(`(${files})().map((one) => one.transferSize)`)
+    const status = await page.evaluate(async () => (await fetch('/main.js', { headers: { 'If-None-Match': (await fetch('/main.js')).headers.get('ETag') } })).status)
+    say(status === 304, 'an unchanged file is not sent again')
+    if (process.env.FIREFOX) return // it reports the size of the cached file, also after status 304
     say(sizes.length > 1 && sizes.every((size) => size < 1000), 'a second visit transfers no file', sizes.join())
   },
   async policy() {

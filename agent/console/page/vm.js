@@ -1,17 +1,17 @@
 /** One VM: why it is where it is, where else it could be and why not, its tags and its history. */
-import { agentTime, vmNames, vmsOf } from './api.js'
+import { agentTime, call, vmNames, vmsOf } from './api.js'
 import { chartsOf } from './charts.js'
 import { destinationsCard } from './destinations.js'
 import { h } from './dom.js'
-import { memory, quantity, time } from './format.js'
+import { memory, quantity, sentence, time } from './format.js'
 import { haOfHost, protectionCard } from './ha.js'
 import { holdCard, readHolds } from './holds.js'
 import { actionsOf, isHeld, keeps, withRefusals } from './measures.js'
 import { badge, card, figures, hostLink, planLink, table } from './parts.js'
 import { tagCard, tagsOf } from './tags.js'
-import { readTimeline, timelineOf, whyOf } from './timeline.js'
+import { readTimeline, timelineOf } from './timeline.js'
 
-/** @typedef {import('./types.js').View} View @typedef {import('./types.js').Vm} Vm @typedef {import('./timeline.js').Entry} Entry */
+/** @typedef {import('./types.js').View} View @typedef {import('./types.js').Vm} Vm @typedef {{code: string, message: string, plan: string | null}} Reason */
 
 /** For this long after a migration, the source may have reported the VM as gone before the destination has reported it. */
 const SETTLING = 8000
@@ -36,11 +36,11 @@ function desiredText({ desired, host }) {
   return `Policy ${desired.by} has stopped this VM, which starts when the policy asks for that, or is switched off.`
 }
 
-/** @param {Vm} vm @param {Entry | undefined} last its last migration @param {import('./types.js').Plan[]} plans that have not ended and involve it */
-function whyHere(vm, last, plans) {
-  const arrived = vm.last_move ? `The VM arrived on this host at ${time(vm.last_move)}.` : 'No migration of this VM is on record.'
+/** @param {Vm} vm @param {Reason[] | undefined} reasons of the leader @param {import('./types.js').Plan[]} plans that have not ended and involve it */
+function whyHere(vm, reasons, plans) {
   return card(['Why this VM is on ', hostLink(vm.host)],
-    h('p', {}, last?.to === vm.host ? [`This VM was migrated from ${last.host ?? 'another host'} (${time(last.at)}): `, whyOf(last), '.'] : arrived),
+    h('p', {}, reasons ? reasons.length === 0 && 'No migration or start of this VM is on record.' : 'The leader is not responding.'),
+    h('div', {}, (reasons ?? []).map(({ code, message, plan }) => h('p', { 'data-code': code }, sentence(message), plan && [' (', planLink(plan, 'plan'), ')']))),
     plans.map((plan) => h('p', {}, badge(plan.state), ' ', planLink(plan.id, plan.body.reason || plan.id))),
     isHeld(vm) && h('p', {}, `Policies leave this VM in place until ${time(vm.hold_until)}, because of a hold or a recent manual migration. You can still migrate it.`),
     keeps(vm) && h('p', { class: 'warning' }, `⚑ This VM cannot move: ${keeps(vm)}.`))
@@ -71,14 +71,14 @@ export async function vmPage(view) {
   const vm = shown = found ?? { ...listed, state: 'migrating' } // it has just left that host
   const settling = (inTransit || !found) && 'The destinations appear when the migration has settled.'
   const obstacle = vm.availability ? `The VM cannot migrate, because ${vm.host} does not report it.` : settling
-  const [tags, ha, holds, charts] = await Promise.all([tagsOf(vm.uuid, vm.tags), haOfHost(vm.host), readHolds().catch(() => []),
+  const [{ reasons }, tags, ha, holds, charts] = await Promise.all([call(`/v1/vms/${vm.uuid}/why`).catch(() => ({})), tagsOf(vm.uuid, vm.tags), haOfHost(vm.host), readHolds().catch(() => []),
     chartsOf(view, { kind: 'vm', name: vm.uuid })])
   const record = ha?.vms.find(isIt)
   return [
     h('h1', {}, h('bdi', {}, vm.name), ' ', badge(vm.availability ?? vm.state)),
     figures([['Cores in use', quantity(vm.cpu_used_cores, `of ${vm.vcpus ?? '?'}`)], ['Memory', memory(vm.memory_mib)], ['Owner', vm.owner ?? 'unknown']]),
     h('div', {}, desiredText(vm) && h('p', {}, desiredText(vm))),
-    whyHere(vm, moves.find((entry) => entry.state === 'SUCCEEDED'), plans),
+    whyHere(vm, reasons, plans),
     h('div', {}, record && protectionCard(record, view)),
     obstacle ? card('Destinations', h('p', {}, obstacle)) : destinationsCard(view, vm),
     charts,
