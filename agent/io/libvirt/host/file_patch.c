@@ -17,6 +17,7 @@
 #define SUMS_BATCH 8192   /* the checksums of 512 MiB */
 #define POLL_US 20000     /* while the destination reads or writes */
 #define EQUAL_SAMPLES 7   /* for each differing one, from which on a copy counts as recent */
+#define SMALL_HOLES_BYTES ((uint64_t)1 << 20)
 
 struct file_patch {
     const struct file_copy *copy;
@@ -247,7 +248,9 @@ static int begin_pass(struct pass *s, struct err *err)
         return err_set(err, ERR_INCOMPATIBLE, "%s is not a regular file", p->path);
     posix_fadvise(s->fd, 0, 0, POSIX_FADV_SEQUENTIAL);
     s->size = (uint64_t)s->opened.st_size;
-    s->is_sparse = (uint64_t)s->opened.st_blocks * S_BLKSIZE < s->size;
+    /* Even a preallocated qcow2 image has small holes in its metadata. */
+    uint64_t tolerance = MIN(s->size / 64, SMALL_HOLES_BYTES);
+    s->is_sparse = (uint64_t)s->opened.st_blocks * S_BLKSIZE + tolerance < s->size;
     s->theirs = xcalloc(SUMS_BATCH, HASH_SIZE);
     unsigned part = p->part;
     append(p, (struct patch_record){s->is_sparse ? PATCH_RESIZE : PATCH_ALLOCATE, 0, s->size},
