@@ -46,7 +46,7 @@ for policy in rest office_hours; do check "$policy is automatic" skein policy au
 # ---- the night
 check "the hours end" hours -5 -1
 check "the VMs shut down" wait_until 90 all_are stopped
-has_autostart() { virsh_on "$(skein vm list -o json | jq -r '.vms[] | select(.name == "auto").host')" dominfo auto | grep -q "^Autostart: *$1"; }
+has_autostart() { virsh_on "$(skein vm list -o json | jq -r '.vms[] | select(.name == "auto").host')" dominfo auto | has "^Autostart: *$1"; }
 check "their host enters standby, although one of them has autostart" wait_until 90 sleeps
 old=$(planner_seen_by hv1)
 [ "$old" != hv1 ] || EYE=hv2
