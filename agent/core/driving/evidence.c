@@ -225,6 +225,33 @@ static bool was_migrated_by_other_plan(const struct drive *v)
            facts_vm_was_taken_to(v, v->i->move->to, (msec)v->i->permit->issued_at_ms);
 }
 
+/* The name of a disk's copy contains the beginning of the permit's ID. */
+static enum tri is_copy_in_use(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    const Skein__VmRecord *record = ha_vm(state_ha(v->state), m->uuid);
+    const Skein__VmDetail *vm = NULL;
+    if (v->i->permit == NULL)
+        return TRI_NO;
+    if (disk_move_is_recorded(v->state, v->i))
+        return TRI_YES;
+    enum tri is_listed =
+        reports_find_vm(view_find(v->view, m->from), v->s, m->uuid, REPORTS_ANY_TIME, &vm);
+    if (is_listed == TRI_UNKNOWN)
+        return TRI_UNKNOWN;
+    if (is_listed == TRI_NO) /* a user has migrated or deleted it */
+        vm = view_vm(v->view, m->uuid, NULL);
+    if (vm == NULL)
+        return TRI_NO;
+    if (vm->n_disks == 0) /* a simulated host lists none */
+        return record != NULL && record->definition != NULL ? TRI_NO : TRI_UNKNOWN;
+    _cleanup_(freep) char *name = xasprintf("%.*s", DISK_MOVE_NAME_DIGITS, v->i->permit->id);
+    for (size_t i = 0; i < vm->n_disks; i++)
+        if (strstr(or_empty(vm->disks[i]->path), name) != NULL)
+            return TRI_YES;
+    return TRI_NO;
+}
+
 /* The end of a disk move would let high availability start the VM from the old image. */
 static bool restart_awaits_disk_move(const struct drive *v)
 {
@@ -322,6 +349,8 @@ static enum tri gather(const void *context, enum evidence evidence)
         return to_tri(was_migrated_by_other_plan(v));
     case EVIDENCE_COPY_IS_RECORDED:
         return to_tri(disk_move_is_recorded(v->state, v->i));
+    case EVIDENCE_COPY_IS_IN_USE:
+        return is_copy_in_use(v);
     case EVIDENCE_RESTART_AWAITS_DISK_MOVE:
         return to_tri(restart_awaits_disk_move(v));
     case EVIDENCE_IMAGE_IS_LOST:

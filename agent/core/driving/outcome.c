@@ -178,6 +178,14 @@ static const struct outcome table[] = {
      .when = {YES(SOURCE_SHOWS_VM), NO(SOURCE_SHOWS_JOB), NO(SOURCE_SHOWS_RUNNING)},
      .state = SUCCEEDED},
 
+    {.types = OUTCOME_DISK_MOVE,
+     .stages = OUTCOME_WATCHED,
+     .when = {YES(COPY_IS_IN_USE), NO(SOURCE_SHOWS_JOB), YES(SOURCE_RESPONDS),
+              YES(PERMIT_HAS_EXPIRED)},
+     .state = SUCCEEDED,
+     .message = "{source} has not reported the end of the move, so the old image may remain",
+     .proof = "the VM uses the copy"},
+
     {.types = OUTCOME_STOP | OUTCOME_DISK_MOVE,
      .stages = OUTCOME_WATCHED,
      .when = {YES(SOURCE_SHOWS_VM), NO(SOURCE_SHOWS_JOB), YES(SOURCE_RESPONDS),
@@ -297,7 +305,14 @@ static const struct outcome table[] = {
 
     {.types = OUTCOME_DISK_MOVE,
      .stages = OUTCOME_LATE,
-     .when = {NO(SOURCE_HAS_REPORTED), YES(SOURCE_IS_IDLE)},
+     .when = {NO(SOURCE_HAS_REPORTED), YES(SOURCE_IS_IDLE), YES(COPY_IS_IN_USE), NO(IMAGE_IS_LOST)},
+     .state = SUCCEEDED,
+     .message = "{source} has not reported the end of the move, so the old image may remain",
+     .proof = "the VM uses the copy"},
+
+    {.types = OUTCOME_DISK_MOVE,
+     .stages = OUTCOME_LATE,
+     .when = {NO(SOURCE_HAS_REPORTED), YES(SOURCE_IS_IDLE), NO(COPY_IS_IN_USE)},
      .state = FAILED,
      .code = ERR_UNKNOWN,
      .message = "{source} has no record of the action",

@@ -68,6 +68,7 @@ enum evidence {
     EVIDENCE_RESTARTED_ON_THIRD_HOST,
     EVIDENCE_MIGRATED_BY_OTHER_PLAN,
     EVIDENCE_COPY_IS_RECORDED, /* the VM's stored definition names the copy of its disk */
+    EVIDENCE_COPY_IS_IN_USE,   /* likewise, or a host lists the VM with that copy */
     EVIDENCE_RESTART_AWAITS_DISK_MOVE,
     EVIDENCE_IMAGE_IS_LOST,
     EVIDENCE_STANDBY_IS_ANNOUNCED,

@@ -102,7 +102,8 @@ static bool shows_success(enum outcome_type type, const struct path *path)
                is(path, EVIDENCE_DESTINATION_SHOWS_ARRIVAL, TRI_YES) ||
                is(path, EVIDENCE_RUNS_ON_DESTINATION, TRI_YES);
     case OUTCOME_DISK_MOVE:
-        return is(path, EVIDENCE_COPY_IS_RECORDED, TRI_YES);
+        return is(path, EVIDENCE_COPY_IS_RECORDED, TRI_YES) ||
+               is(path, EVIDENCE_COPY_IS_IN_USE, TRI_YES);
     case OUTCOME_STOP:
         return is(path, EVIDENCE_SOURCE_SHOWS_RUNNING, TRI_NO) ||
                is(path, EVIDENCE_SHUT_OFF_ON_SOURCE, TRI_YES);
