@@ -78,7 +78,8 @@ static void set_up(struct sim *s)
         if (power == NULL || power->proof_ms == 0)
             sim_fail(s, "the set-up has failed: %s has not passed its wake test", s->hosts[i].name);
     }
-    if (sim_chance(s, 70000))
+    s->ha->is_disabled = !sim_chance(s, 70000);
+    if (!s->ha->is_disabled)
         people_command(s, json_pack("{s:s, s:b}", "type", "ha-enable", "until_revoked", true));
     days_set_idle(s);
     for (int vm = 0; vm < s->n_vms; vm++)

@@ -86,7 +86,7 @@ struct ha_sim {
     struct hook hooks[HA_HOOKS_MAX];
     uint64_t last_hook;
     bool ready;             /* all VMs are protected, and the invariants apply */
-    bool is_disabled;       /* by a scenario */
+    bool is_disabled;       /* by a scenario, or in the mode of days.h */
     bool enters_standby;    /* the policy puts the hosts that do not vote into standby */
     bool restarts_panicked; /* the setting ha.on_panic */
     bool clocks_were_wrong; /* by more than faults.c makes them */

@@ -166,7 +166,7 @@ void ha_check_started(struct sim *s, int host, int vm, bool by_skein)
     const Skein__VmRecord *record = record_of(s, vm);
     bool was_granted = v->held_at_loss[host] && s->now - s->ha->state_lost_at < GRANTED_FOR_MS;
     bool is_new = v->is_outdated && (record == NULL || !record->protect) && have_all_reported(s);
-    /* In the mode of all.h and in a scenario, high availability can be disabled. */
+    /* In the modes of all.h and days.h, and in a scenario, high availability can be disabled. */
     bool is_unprotected = (s->all != NULL || s->ha->is_disabled) &&
                           (record == NULL || !record->protect || !s->ha->hosts[host].listed[vm]);
     if (!was_granted && !is_new && !is_unprotected &&
