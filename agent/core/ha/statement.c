@@ -231,6 +231,8 @@ static void report_active(Skein__VmRecord *vm, const char *host, uint64_t boot, 
     if (holder == NULL || !runs)
         return;
     HA_SET(holder, runs, 1);
+    if (vm->unverified) /* see report_found() */
+        free(TAKE_PTR(vm->destination));
     HA_SET(vm, unverified, 0);
     HA_SET(vm, missing, 0);
     if (stray)
@@ -343,6 +345,9 @@ static void report_found(Skein__VmRecord *vm, const char *host, struct ha_time n
         ha_move_definition(vm, host);
         return;
     }
+    /* The VM may have moved here since the backup. The record follows if its host lacks the VM. */
+    if (now.keeps_desired && vm->unverified && vm->destination == NULL)
+        replace_copy(&vm->destination, host);
     if (!now.records_lost_protection || !ha_vm_is_missing(vm) || text_is(vm->host, host))
         return;
     replace_copy(&vm->host, host);
@@ -355,6 +360,8 @@ static void report_found(Skein__VmRecord *vm, const char *host, struct ha_time n
 static bool has_left_running(const Skein__VmRecord *vm, const char *host, const Skein__VmReport *r)
 {
     if (vm->destination == NULL || r->presence != HA_PRESENCE(ABSENT) || vm->protect)
+        return false;
+    if (vm->unverified) /* it may have been shut down since the backup */
         return false;
     return vm->n_holders == 1 && text_is(vm->host, host) && ha_vm_runs_on_its_host(vm);
 }

@@ -414,6 +414,14 @@ static bool is_active(Skein__VmPresence presence)
     return presence == HA_PRESENCE(RUNS) || presence == HA_PRESENCE(ACTIVE);
 }
 
+/* Returns true if a restored record has yet to learn that its VM may have moved to this host. */
+static bool may_have_moved_here(const struct node_conf *conf, const Skein__VmRecord *record)
+{
+    if (!record->unverified || record->desired == NULL) /* cluster version 0.7 has no destination */
+        return false;
+    return record->destination == NULL && !text_is(record->host, conf->host);
+}
+
 static bool presence_differs(const struct reporter *r, const struct node_conf *conf,
                              const Skein__VmRecord *record, Skein__VmPresence presence)
 {
@@ -423,6 +431,8 @@ static bool presence_differs(const struct reporter *r, const struct node_conf *c
                (presence == HA_PRESENCE(RUNS) && !holder->runs);
     bool is_defined = presence == HA_PRESENCE(STOPPED) || presence == HA_PRESENCE(CRASHED);
     if (is_defined && ha_vm_is_missing(record) && !text_is(record->host, conf->host))
+        return true;
+    if (is_defined && may_have_moved_here(conf, record))
         return true;
     if (is_defined && record->missing && !ha_is_superseded(record, conf->host))
         return true;

@@ -244,6 +244,33 @@ static void a_returning_host_starts_no_vm_that_was_taken_over(void **arg)
     assert_false(desired_awaits_own_host(dev(f)));
 }
 
+static void lose_and_restore(struct fixture *f)
+{
+    _cleanup_(ha_freep) struct ha *backup = f->ha;
+    f->ha = ha_new();
+    ha_import_backup(f->ha, backup, NULL, f->now);
+}
+
+static void a_restored_record_follows_a_vm_that_has_moved_and_stopped(void **arg)
+{
+    struct fixture *f = *arg;
+    lose_and_restore(f);
+    report(f, "hv2", HA_PRESENCE(STOPPED));
+    assert_string_equal(dev(f)->host, "hv1");
+    report_unexplained_absence(f, "hv1");
+    expect(f, DESIRED(OFF), false, "hv2");
+}
+
+static void a_restored_vm_that_runs_forgets_other_definitions(void **arg)
+{
+    struct fixture *f = *arg;
+    lose_and_restore(f);
+    report(f, "hv2", HA_PRESENCE(STOPPED));
+    report(f, "hv1", HA_PRESENCE(RUNS));
+    report(f, "hv1", HA_PRESENCE(ABSENT));
+    assert_null(dev(f));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -260,6 +287,8 @@ int main(void)
         TEST(a_vm_that_does_not_start_with_the_cluster_is_down),
         TEST(an_interrupted_vm_awaits_its_own_host),
         TEST(a_returning_host_starts_no_vm_that_was_taken_over),
+        TEST(a_restored_record_follows_a_vm_that_has_moved_and_stopped),
+        TEST(a_restored_vm_that_runs_forgets_other_definitions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
