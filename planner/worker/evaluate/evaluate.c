@@ -32,6 +32,7 @@ void evaluation_done(struct evaluation *e)
     json_decref(e->guard_errors);
     json_decref(e->kept_awake);
     json_decref(e->unmet);
+    json_decref(e->also_not_started);
     guards_free(e->guards);
     policy_api_free(e->api);
     policy_done(&e->policy);

@@ -51,6 +51,7 @@ struct evaluation {
     enum decision_code decision; /* why nothing is proposed, if the result does not show that */
     int n_in_cooldown;           /* VMs of the sources, if nothing is proposed */
     char not_started[FIT_TEXT_MAX], not_stopped[FIT_TEXT_MAX]; /* one obstacle of each, or "" */
+    json_t *also_not_started; /* [name] of the VMs that not_started does not name, or NULL */
 
     struct objective objective;
     bool *is_source, *candidate, *nobody;

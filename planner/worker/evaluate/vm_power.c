@@ -11,6 +11,7 @@
 #include "proto/canon.h"
 
 #define ANNOUNCEMENTS_MAX 1000 /* of each kind; the leader reads them for every snapshot */
+#define NAMED_VMS_MAX 20       /* in one finding */
 
 /* ---- which VMs ---- */
 
@@ -293,22 +294,33 @@ static void describe_actions(struct evaluation *e)
         r->reason[0] = '\0';
 }
 
+static void note_unstarted(struct evaluation *e, const struct model_vm *vm, const char *obstacle)
+{
+    if (e->not_started[0] == '\0') {
+        sandbox_text(e->not_started, sizeof e->not_started, "%s", obstacle);
+        return;
+    }
+    if (e->also_not_started == NULL)
+        e->also_not_started = json_array();
+    json_array_append_new(e->also_not_started, clean_json(vm_label(vm)));
+}
+
 /* Keeps a refusal for the policy's health, unless it passes by itself or a user has asked for it.
  */
 static void note_obstacles(struct evaluation *e)
 {
     const struct planner_result *r = e->result;
-    for (int i = r->n_refusals - 1; i >= 0; i--) {
+    for (int i = 0; i < r->n_refusals; i++) {
         const struct fit_refusal *why = &r->refusals[i].why;
         int vm = r->refusals[i].vm;
         if (vm == MODEL_NONE || why->code == FIT_IN_FLIGHT || why->code == FIT_BACK_OFF)
             continue;
         if (e->model->vms[vm].state == VM_STOPPED)
-            sandbox_text(e->not_started, sizeof e->not_started, "%s", why->message);
-        else if (e->wishes != NULL && why->code != FIT_HOLD)
-            sandbox_text(e->not_stopped, sizeof e->not_stopped, "%s", why->message);
-        else
+            note_unstarted(e, &e->model->vms[vm], why->message);
+        else if (e->wishes == NULL || why->code == FIT_HOLD)
             continue;
+        else if (e->not_stopped[0] == '\0')
+            sandbox_text(e->not_stopped, sizeof e->not_stopped, "%s", why->message);
         unmet_add(e, e->model->vms[vm].id, "%s", why->message);
     }
 }
@@ -356,21 +368,38 @@ json_t *vm_power_list_releases(const struct evaluation *e)
     return uuids;
 }
 
-void vm_power_note_abandoned_vm(struct evaluation *e)
+static void note_abandoned_vms(struct evaluation *e)
 {
-    for (int v = 0; e->model != NULL && v < e->model->n_vms && e->not_started[0] == '\0'; v++) {
+    for (int v = 0; e->model != NULL && v < e->model->n_vms; v++) {
         const struct model_vm *vm = &e->model->vms[v];
         struct fit_refusal ignored;
         if (vm->state != VM_STOPPED || !text_is(vm->stopped_by, e->policy.name))
             continue;
         if (policy_in_scope(&e->policy, vm) || vm_power_check_hold(vm, e->now, &ignored) != FIT_OK)
             continue;
-        sandbox_text(e->not_started, sizeof e->not_started,
-                     "%s has left the policy's scope since the policy stopped it; to start it, "
-                     "run: %s",
-                     vm_label(vm),
-                     SHELL("skein vm start %s", shell_choose_vm_name_or_uuid(vm->name, vm->id)));
+        _cleanup_(freep) char *obstacle = xasprintf(
+            "%s has left the policy's scope since the policy stopped it; to start it, run: %s",
+            vm_label(vm),
+            SHELL("skein vm start %s", shell_choose_vm_name_or_uuid(vm->name, vm->id)));
+        note_unstarted(e, vm, obstacle);
     }
+}
+
+json_t *vm_power_describe_unstarted(struct evaluation *e)
+{
+    _cleanup_(buf_done) struct buf text = {0};
+    note_abandoned_vms(e);
+    if (e->not_started[0] == '\0')
+        return NULL;
+    size_t n = json_array_size(e->also_not_started);
+    _cleanup_(freep) char *obstacle = sandbox_clean_text(e->not_started, strlen(e->not_started));
+    buf_adds(&text, obstacle);
+    for (size_t i = 0; i < n && i < NAMED_VMS_MAX; i++)
+        buf_addf(&text, "%s%s", i > 0 ? ", " : "; also not started: ",
+                 json_string_value(json_array_get(e->also_not_started, i)));
+    if (n > NAMED_VMS_MAX)
+        buf_addf(&text, " and %zu more", n - NAMED_VMS_MAX);
+    return json_string(text.data);
 }
 
 int vm_power_plan(struct evaluation *e, struct err *err)

@@ -27,7 +27,8 @@ json_t *vm_power_list_stops(const struct evaluation *e);
  * which now lets them run. An item {"retire": UUID} is a VM whose earlier stop becomes final. */
 json_t *vm_power_list_releases(const struct evaluation *e);
 
-/* Sets e->not_started if the policy has stopped a VM that its scope no longer includes. */
-void vm_power_note_abandoned_vm(struct evaluation *e);
+/* Returns a text that names the VMs that the policy cannot start, with one obstacle, or NULL. That
+ * includes the VMs that the policy has stopped, and that its scope no longer includes. */
+json_t *vm_power_describe_unstarted(struct evaluation *e);
 
 #endif

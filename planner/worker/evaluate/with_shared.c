@@ -188,8 +188,8 @@ json_t *evaluation_health(struct evaluation *e)
     put_unless_empty(health, "releases", releases);
     unmet_complete(e);
     put_unless_empty(health, "unmet", e->unmet);
-    vm_power_note_abandoned_vm(e);
-    if (e->not_started[0] != '\0')
-        json_object_set_new(health, "not_started", clean_json(e->not_started));
+    json_t *not_started = vm_power_describe_unstarted(e);
+    if (not_started != NULL)
+        json_object_set_new(health, "not_started", not_started);
     return health;
 }
