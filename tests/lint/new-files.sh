@@ -31,6 +31,9 @@ lint() {
     *.json) jq empty "$1" ;;
     *.yml | *.yaml) /usr/bin/python3 -c 'import sys, yaml; list(yaml.compose_all(sys.stdin))' <"$1" ;;
     *.xml | *.svg) /usr/bin/python3 -c 'import sys, xml.dom.minidom as dom; dom.parse(sys.argv[1])' "$1" ;;
+    deploy/systemd/*)
+        /usr/bin/python3 -c 'import sys, configparser; configparser.RawConfigParser(strict=False).read_file(sys.stdin)' <"$1"
+        ;;
     *) lint_by_first_line "$1" ;;
     esac
 }
