@@ -125,6 +125,20 @@ static void stopped_vm_leaves_scope(struct sim *s)
     tag_vm(s, 0, NAME);
 }
 
+/* The policy changes its mind while the VMs are off, so it has no shutdown to withdraw. */
+static void shutdown_outlasts_cluster_shutdown(struct sim *s)
+{
+    approve_shutdown(s);
+    shut_cluster_down(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV4) == 0);
+    set(s, "tag.host.hv1/now", NULL);
+    run_for(s, NOTICE_S * 1000);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_first_down(s) < 0 && !has_open_plan(s));
+    run_for(s, MINUTE);
+    EXPECT(s, ha_running_on(s, 0) >= 0 && ha_running_on(s, 1) >= 0);
+}
+
 /* ---- the desired state ---- */
 
 #define NOTICED_MS (3 * MINUTE) /* several evaluations of the policy */
@@ -295,6 +309,8 @@ const struct all_scenario all_policy_scenarios[] = {
     {"shutdown-is-still-wanted", 4, "", "44", .play = shutdown_is_still_wanted,
      .arrange = require_notice},
     {"stopped-vm-leaves-scope", 4, "", "44", .play = stopped_vm_leaves_scope,
+     .arrange = require_notice},
+    {"shutdown-outlasts-cluster-shutdown", 4, "", "44", .play = shutdown_outlasts_cluster_shutdown,
      .arrange = require_notice},
     {"stopped-vm-loses-its-host", 4, "ha", "44", .play = stopped_vm_loses_its_host},
     {"policy-ends-while-host-is-dead", 4, "ha", "44", .play = policy_ends_while_host_is_dead},

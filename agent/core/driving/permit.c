@@ -7,6 +7,7 @@
 #include "agent/core/driving/facts.h"
 #include "agent/core/driving/slots.h"
 #include "agent/core/fleet/reports.h"
+#include "agent/core/ha/desired.h"
 #include "agent/core/ha/restart.h"
 #include "agent/core/model/concurrency.h"
 #include "agent/core/model/connectivity.h"
@@ -455,6 +456,22 @@ static int check_earlier_steps(const struct drive *v, struct err *err)
     return err_set(err, ERR_CONFLICT, "VM %s stayed on %s", earlier->move->vm, earlier->move->from);
 }
 
+/* A policy cannot withdraw a shutdown while the VM is off, so its decision may be days old. */
+static int check_shutdown_is_current(const struct drive *v, struct err *err)
+{
+    const struct plan_move *m = v->i->move;
+    if (!plan_move_stops(m) || !plan_move_is_policy_power(v->p->body, m))
+        return 0;
+    const Skein__VmRecord *vm = ha_vm(state_ha(v->state), m->uuid);
+    if (vm == NULL)
+        return 0;
+    Skein__DesiredState desired = desired_of(vm);
+    if (desired.source != DECIDED_BY(CLUSTER) || (msec)desired.changed_ms <= v->p->made_at)
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "VM %s has stopped with the cluster since, so the policy decides again", m->vm);
+}
+
 static void permit_if_valid(const struct drive *v)
 {
     if (!hooks_allow(v))
@@ -476,7 +493,8 @@ void driver_drive_pending(const struct drive *v)
     v->run->is_ready = false;
     if (driver_action_busy(v) || facts_cancel_if_host_is_gone(v))
         return;
-    if (check_earlier_steps(v, &err) < 0 || check_relief_can_wait(v, &err) < 0) {
+    if (check_earlier_steps(v, &err) < 0 || check_relief_can_wait(v, &err) < 0 ||
+        check_shutdown_is_current(v, &err) < 0) {
         driver_found(v, CANCELLED, err.code, err.msg, "");
         return;
     }
