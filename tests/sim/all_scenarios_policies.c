@@ -227,6 +227,20 @@ static void start_for_a_time(struct sim *s)
     EXPECT_WITHIN(s, NOTICED_MS, ha_running_on(s, 0) < 0);
 }
 
+static void user_overtakes_start_of_policy(struct sim *s)
+{
+    stop_for_the_night(s);
+    require_notice(s);
+    open_office(s);
+    EXPECT_WITHIN(s, NOTICED_MS, has_plan_in(s, ALL_PLAN(APPROVED)));
+    EXPECT(s, all_send_as(s, "cora",
+                          json_pack("{s:s, s:b, s:s, s:s}", "type", "migrate", "start", true,
+                                    "uuid", s->uuids[0], "to", "hv2")));
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) == HV2);
+    expect_vm_to_run_for(s, NOTICED_MS);
+    EXPECT(s, !has_open_plan(s));
+}
+
 static void stopped_vm_moves_with_virsh(struct sim *s)
 {
     stop_for_the_night(s);
@@ -320,6 +334,7 @@ const struct all_scenario all_policy_scenarios[] = {
     {"deaf-guest-is-drained", 4, "", "44", .play = deaf_guest_is_drained},
     {"deaf-guest-delays-only-itself", 4, "", "44", .play = deaf_guest_delays_only_itself},
     {"start-for-a-time", 4, "", "44", .play = start_for_a_time},
+    {"user-overtakes-start-of-policy", 4, "", "44", .play = user_overtakes_start_of_policy},
     {"stopped-vm-moves-with-virsh", 4, "", "44", .play = stopped_vm_moves_with_virsh},
     {"migrations-of-reverted-policy", 4, "", "44444", .play = migrations_of_reverted_policy,
      .arrange = slow_migrations},

@@ -6,6 +6,7 @@
 #include "agent/core/base/task.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/start_request.h"
+#include "agent/core/plan/work.h"
 #include "agent/core/planning/placement.h"
 #include "planner/core/model/fleet_json.h"
 #include "planner/core/place.h"
@@ -84,6 +85,10 @@ static int make_body(const struct model *m, const Skein__RequestRecord *request,
 static bool is_pending_start(const struct plan *p, const struct plan_item *i)
 {
     if (i->move->type != PLAN_START)
+        return false;
+    /* Less urgent work gives way to the user until it has a permit (arbiter/claims.h). */
+    bool is_less_urgent = work_of(p->body)->priority > work_get(WORK_USER)->priority;
+    if (is_less_urgent && plan_item_state(i) == SKEIN__ACTION_STATE__ACTION_PENDING)
         return false;
     return !plan_action_ended(plan_item_state(i)) || plan_step(p) == p->body->n_steps;
 }
