@@ -15,12 +15,17 @@
 #include "agent/hostd/prepare.h"
 #include "agent/io/base/sd_notify.h"
 #include "agent/io/certificates/revoker.h"
+#include "agent/io/host/probe.h"
+#include "agent/io/host/storage/kept_copies.h"
+#include "agent/io/host/storage/mounts.h"
 #include "agent/io/host/storage/pool_records.h"
 #include "agent/io/hypervisor/start_gate.h"
 #include "proto/base/clock.h"
 #include "proto/base/fd.h"
 #include "proto/base/log.h"
 #include "proto/base/version.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tls/pki/file.h"
 
 #define STACK_SIZE (2u << 20) /* the same as for the agent's job threads */
@@ -30,13 +35,15 @@
 
 static const char help[] =
     "skein-hostd - do the work of the Skein agent that needs root\n\n"
-    "usage: skein-hostd [-c FILE] [--prepare | --accept-pool POOL]\n\n"
+    "usage: skein-hostd [-c FILE] [--prepare | --accept-pool POOL | --delete-copies]\n\n"
     "  -c FILE        read this configuration file (default /etc/skein/agent.conf)\n"
     "  --prepare      give the agent's files to the user " HOSTD_USER ", then exit;\n"
     "                 run it before each start of the agent\n"
     "  --accept-pool POOL\n"
     "                 accept that a storage pool has another file system, or is gone,\n"
     "                 then exit; run it as root after a deliberate change\n"
+    "  --delete-copies\n"
+    "                 delete the kept copies of disks in all storage pools, then exit\n"
     "  -V, --version  print the version and exit\n"
     "  -h, --help     print this help and exit\n\n"
     "skein-hostd serves one agent on " HOSTD_SOCKET ", and exits when that agent exits.\n"
@@ -140,6 +147,29 @@ static int accept_pool(const char *name, struct err *err)
     return 0;
 }
 
+/* Needs neither the agent nor libvirt, because it runs when Skein leaves the host. */
+static int delete_copies(struct err *err)
+{
+    if (geteuid() != 0)
+        return err_set(err, ERR_DENIED, "only root can delete the kept copies");
+    if (config_parse(hostd.config_path, &hostd.config, err) < 0)
+        return -(int)err->code;
+    pool_records_open(hostd.config->host_dir);
+    _cleanup_json_ json_t *directories = pool_records_list_directories();
+    _cleanup_(freep) char *mounts = probe_mounts();
+    int rc = 0;
+    JSON_EACH (item, directories) {
+        const char *directory = json_string_value(item);
+        if (mounts_is_dead(mounts, directory))
+            continue;
+        int deleted = kept_copies_delete_all(directory, err);
+        if (deleted > 0)
+            printf("deleted the kept copies in %s/" KEPT_COPIES_DIRECTORY "\n", directory);
+        rc = MIN(rc, deleted);
+    }
+    return rc;
+}
+
 static int run(bool prepares, struct err *err)
 {
     const struct passwd *user = getpwnam(HOSTD_USER);
@@ -167,18 +197,18 @@ static int run(bool prepares, struct err *err)
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {{"help", no_argument, NULL, 'h'},
-                                            {"version", no_argument, NULL, 'V'},
-                                            {"prepare", no_argument, NULL, 'p'},
-                                            {"accept-pool", required_argument, NULL, 'a'},
-                                            {0}};
+    static const struct option options[] = {
+        {"help", no_argument, NULL, 'h'},          {"version", no_argument, NULL, 'V'},
+        {"prepare", no_argument, NULL, 'p'},       {"accept-pool", required_argument, NULL, 'a'},
+        {"delete-copies", no_argument, NULL, 'd'}, {0}};
     struct err err = {0};
-    bool prepares = false;
+    bool prepares = false, deletes = false;
     const char *pool = NULL;
     revoker_main_if_asked(argc, argv);
     start_gate_main_if_asked(argc, argv);
     int c;
-    while ((c = getopt_long(argc, argv, "c:Vh", options, NULL)) == 'c' || c == 'p' || c == 'a') {
+    while ((c = getopt_long(argc, argv, "c:Vh", options, NULL)) > 0 && strchr("cpad", c) != NULL) {
+        deletes = deletes || c == 'd';
         prepares = prepares || c == 'p';
         if (c == 'c')
             hostd.config_path = optarg;
@@ -198,7 +228,13 @@ int main(int argc, char **argv)
         return 2;
     }
     log_init("skein-hostd", LOG_LEVEL_INFO);
-    int rc = pool != NULL ? accept_pool(pool, &err) : run(prepares, &err);
+    int rc;
+    if (deletes)
+        rc = delete_copies(&err);
+    else if (pool != NULL)
+        rc = accept_pool(pool, &err);
+    else
+        rc = run(prepares, &err);
     if (rc == 0)
         return 0;
     fprintf(stderr, "error: %s: %s\n", err_name(err.code), err.msg);

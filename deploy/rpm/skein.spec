@@ -136,6 +136,8 @@ if [ "$1" -eq 0 ]; then
     timeout 10 skein setup --undo --dry-run 2>/dev/null | grep '^warning: ' >&2 || :
     systemctl --quiet --no-reload disable skein-agent.service skein-report.timer || :
     [ ! -d /run/systemd/system ] || systemctl stop 'skein-*' || :
+    # Without an agent, nothing would ever delete these copies of guests' disks.
+    [ ! -d /var/lib/skein/pools ] || %{_prefix}/sbin/skein-hostd --delete-copies || :
     unlink %{_sysconfdir}/libvirt/hooks/qemu.d/50-skein-start-gate 2>/dev/null || :
     nft delete table inet skein 2>/dev/null || :
 fi

@@ -48,7 +48,8 @@ char *storage_format_config_command(json_t *values)
 void storage_warn_of_host_tools(void)
 {
     fflush(stdout);
-    fputs("warning: a copied disk is deleted on its old host. If Puppet or another tool there "
+    fputs("warning: a copied disk is removed from its old path, and the old host keeps at most a "
+          "private copy (see skein copies). If Puppet or another tool there "
           "creates a VM whose disk is missing, it creates the moved VM again; see \"Tools that run "
           "on the host\" in the guide \"Use Skein with your other tools\"\n",
           stderr);

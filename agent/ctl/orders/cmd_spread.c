@@ -97,7 +97,7 @@ static void print_preview(FILE *to, const json_t *preview, bool with_moves)
         fputs("No migration would spread the VMs more evenly.\n", to);
     if (n_copies > 0)
         fprintf(to,
-                "The local disks of %zu VM%s (%s) are copied, and the originals are deleted. To "
+                "The local disks of %zu VM%s (%s) are copied, and removed from their old paths. To "
                 "leave such VMs alone, add --no-copy.\n",
                 n_copies, n_copies == 1 ? "" : "s", MIB_TEXT(disk_mib));
     if (json_path_is_true(safe, "limited"))

@@ -198,6 +198,7 @@ static void show_steps(const struct removal *r)
     if (r->votes && !r->replaceable)
         printf("  leave its voter seat empty, because no host can replace it\n");
     if (r->has_ssh) {
+        puts("  delete its kept copies of the VMs' disks");
         puts("  delete its BMC's record and the BMC passwords that it stores, if there are any");
         printf("  stop its agent and undo its setup%s\n", r->alive ? "" : ", if ssh reaches it");
     }
@@ -406,7 +407,9 @@ static void stop_agent(const struct removal *r)
         printf("stopped the agent on %s and undid its setup; the packages are still installed\n",
                r->host);
     else if (r->alive)
-        printf("stop the agent on %s yourself: systemctl disable --now skein-agent\n", r->host);
+        printf("stop the agent on %s yourself: systemctl disable --now skein-agent\n"
+               "then delete its kept copies of the VMs' disks: skein-hostd --delete-copies\n",
+               r->host);
     else if (r->has_ssh)
         printf("%s is unreachable; if it returns, run on it: skein setup --undo\n", r->host);
 }

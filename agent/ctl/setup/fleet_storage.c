@@ -67,7 +67,9 @@ static bool user_agrees(const struct fleet *f, const struct storage_needs *needs
         printf(
             "\nVMs with local disks: %zu\n"
             "With storage.local set to drain, a drain, a rolling update or a critically hot host\n"
-            "copies these disks to another host, and then deletes the originals.\n",
+            "copies these disks to another host, and then removes the originals. The old host "
+            "keeps\n"
+            "a private copy for up to 30 days, so that a move back is faster.\n",
             needs->local);
     if (needs->local > 0)
         storage_warn_of_host_tools();

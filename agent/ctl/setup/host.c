@@ -14,6 +14,7 @@
 #include "agent/ctl/setup/witness.h"
 #include "agent/setup/daemons.h"
 #include "proto/base/fd.h"
+#include "proto/base/installed.h"
 #include "proto/base/version.h"
 #include "proto/canon.h"
 #include "proto/interfaces.h"
@@ -187,6 +188,20 @@ static int keep_state(const char *aside, struct err *err)
     return 0;
 }
 
+/* Without an agent, nothing would ever delete these copies of guests' disks. If the package is
+ * gone, its removal has deleted them. */
+static void delete_kept_copies(void)
+{
+    _cleanup_(freep) char *hostd = installed_path("sbin/skein-hostd");
+    struct err err;
+    if (hostd == NULL)
+        return;
+    if (run_program((const char *const[]){hostd, "--delete-copies", NULL}, NULL, NULL, &err) < 0)
+        fprintf(stderr,
+                "warning: %s; delete the directory .skein-copies of each storage pool yourself\n",
+                err.msg);
+}
+
 int host_undo(enum host_consent consent, struct err *err)
 {
     _cleanup_(undo_done) struct undo undo = {0};
@@ -206,6 +221,7 @@ int host_undo(enum host_consent consent, struct err *err)
             printf("%s: %s\n", path, json_object_get(note, "mode") != NULL ? "restore" : "remove");
     }
     open_ports_show(json_object_get(undo.doc, "ports"), "close");
+    puts("kept copies of disks that have moved away: delete");
     if (consent == HOST_DRY_RUN)
         return 0;
     if ((rc = host_agree(consent, "Revert these changes and stop the agent?", err)) < 0)
@@ -215,6 +231,7 @@ int host_undo(enum host_consent consent, struct err *err)
                                "mode") == NULL;
     if ((rc = services_stop(&undo, err)) < 0)
         return rc;
+    delete_kept_copies();
     unlink(START_GATE_HOOK); /* without an agent, the hook would refuse every protected VM */
     rmdir("/etc/libvirt/hooks/qemu.d"); /* fails if it has other hooks */
     open_ports_revert(&undo);

@@ -122,3 +122,7 @@ plant hv2 1 "1 hour ago"
 virsh_on hv1 undefine db
 lab agent start hv2
 check "a host that was away deletes the copy of a deleted VM" wait_until 60 has_no_copy hv2 db.qcow2
+
+lab agent stop hv2
+plant hv2 1
+check "a host that leaves the cluster deletes its copies" on hv2 "skein-hostd --delete-copies; test ! -e .skein-copies"

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <linux/limits.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -14,6 +15,7 @@
 
 #define SUFFIX ".kept"
 #define SUFFIX_MAX 8 /* also of other files in the directory */
+#define DEPTH_MAX 2  /* the directory, and the spools in it */
 #define PRIVATE_MODE (S_IRUSR | S_IWUSR)
 #define ACL_ATTRIBUTE "system.posix_acl_access"
 
@@ -236,4 +238,20 @@ int kept_copies_delete(const char *path, bool waits, struct err *err)
     if (error != 0 && error != ENOENT)
         return err_set(err, ERR_IO, "cannot delete %s: %s", path, strerror(error));
     return error == 0;
+}
+
+static int remove_entry(const char *path, const struct stat *st _unused_, int kind _unused_,
+                        struct FTW *position _unused_)
+{
+    return remove(path);
+}
+
+int kept_copies_delete_all(const char *directory, struct err *err)
+{
+    _cleanup_(freep) char *store = xasprintf("%s/" KEPT_COPIES_DIRECTORY, directory);
+    if (!kept_copies_is_private(store))
+        return 0;
+    if (nftw(store, remove_entry, DEPTH_MAX, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) < 0)
+        return err_set(err, ERR_IO, "cannot delete %s: %s", store, strerror(errno));
+    return 1;
 }

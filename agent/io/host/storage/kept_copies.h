@@ -54,5 +54,8 @@ void kept_copies_forget(const char *disk, const char *uuid);
 /* Deletes a kept copy, and refuses any other path. Returns 1, or 0 if it was gone already. Unless
  * `waits` is set, the file system frees the space in the background. */
 int kept_copies_delete(const char *path, bool waits, struct err *err);
+/* Deletes the private directory in this directory, with all copies and unfinished transfers.
+ * Returns 1, or 0 if there is none. */
+int kept_copies_delete_all(const char *directory, struct err *err);
 
 #endif

@@ -259,3 +259,21 @@ json_t *pool_records_find_lost(const struct pool_facts *pools, size_t n)
     pthread_mutex_unlock(&lock);
     return lost;
 }
+
+json_t *pool_records_list_directories(void)
+{
+    json_t *directories = json_array();
+    pthread_mutex_lock(&lock);
+    FOR_EACH_DIR_ENTRY (entry, directory, or_empty(store)) {
+        _cleanup_json_ json_t *record = NULL;
+        struct err ignored; /* pool_records_check() reports a damaged record */
+        if (!ends_with(entry->d_name, SUFFIX))
+            continue;
+        _cleanup_(freep) char *name =
+            xasprintf("%.*s", (int)(strlen(entry->d_name) - strlen(SUFFIX)), entry->d_name);
+        if (read_record(name, &record, &ignored) == 0 && text_of(record, "path")[0] == '/')
+            json_array_append(directories, json_object_get(record, "path"));
+    }
+    pthread_mutex_unlock(&lock);
+    return directories;
+}

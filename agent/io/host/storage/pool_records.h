@@ -32,6 +32,9 @@ char *pool_records_check(const char *mounts, const struct pool_facts *pool);
  * has stopped, or has not survived a reboot, to its fault. */
 json_t *pool_records_find_lost(const struct pool_facts *pools, size_t n);
 
+/* Returns a new array with the directory of each recorded pool. */
+json_t *pool_records_list_directories(void);
+
 /* Deletes a pool's record, so that the pool's present state counts as right. */
 int pool_records_accept(const char *state_dir, const char *name, struct err *err);
 

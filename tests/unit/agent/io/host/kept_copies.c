@@ -75,6 +75,19 @@ static void only_kept_copies_are_deleted(void **state _unused_)
     run("test -e disk && test ! -e " KEPT);
 }
 
+static void all_copies_go_and_nothing_else(void **state _unused_)
+{
+    struct err err;
+    run("mkdir -p pool other/data && mkdir -m 700 pool/.skein-copies pool/.skein-copies/a.spool && "
+        "touch pool/disk pool/" KEPT " pool/.skein-copies/a.spool/0 other/data/disk && "
+        "chmod 700 other/data && ln -s ../../other/data pool/.skein-copies/link && "
+        "ln -s data other/.skein-copies");
+    assert_int_equal(kept_copies_delete_all("pool", &err), 1);
+    assert_int_equal(kept_copies_delete_all("pool", &err), 0);
+    assert_int_equal(kept_copies_delete_all("other", &err), 0);
+    run("test $(ls -A pool) = disk && test -e other/data/disk");
+}
+
 static struct patch_target *open_target(void)
 {
     struct err err;
@@ -158,6 +171,7 @@ int main(void)
         cmocka_unit_test(kept_copy_is_private_and_no_image),
         cmocka_unit_test(linked_file_is_never_changed),
         cmocka_unit_test(only_kept_copies_are_deleted),
+        cmocka_unit_test(all_copies_go_and_nothing_else),
         cmocka_unit_test(checksum_follows_every_patch),
         cmocka_unit_test(other_writer_ends_the_patching),
     };
