@@ -310,11 +310,31 @@ static bool suggest_noun(const char *verb)
     return found > 0;
 }
 
+/* Suggests the command for a word that is not its verb. Returns true if it has printed one. */
+static bool suggest_command(const char *typed)
+{
+    static const struct suggestion {
+        const char *word, *command;
+    } suggestions[] = {
+        {"vms", "vm list"},
+        {"hosts", "host list"},
+        {"explain", "why"},
+        {"backup", "cluster backup"},
+    };
+
+    const struct suggestion *found =
+        FIND_BY_TEXT(suggestions, ARRAY_SIZE(suggestions), word, typed);
+    if (found != NULL)
+        fprintf(stderr, "skein: unknown command \"%s\"; did you mean \"%s\"?\n", typed,
+                found->command);
+    return found != NULL;
+}
+
 static int dispatch(int argc, char **argv)
 {
     int word = cli_leading(argc, argv) + 1;
     bool is_unknown = word < argc && !commands_accept(commands, ARRAY_SIZE(commands), argv[word]);
-    if (is_unknown && suggest_noun(argv[word]))
+    if (is_unknown && (suggest_command(argv[word]) || suggest_noun(argv[word])))
         return 2;
     return commands_run("skein", commands, ARRAY_SIZE(commands), footer, argc, argv);
 }

@@ -61,9 +61,11 @@ static int check_params(const struct config *c, struct err *err)
         names[i] = c->policies_active[i];
     names[c->n_policies_active] = ADMIN_DRAIN_POLICY;
     JSON_EACH (item, c->policies_params) {
-        int rc = check_one_of("policies.params", text_at(item, "name"), names, err);
-        if (rc < 0)
-            return rc;
+        struct err why;
+        if (check_one_of("policies.params", text_at(item, "name"), names, &why) < 0)
+            return err_set(err, why.code,
+                           "%s (the key is obsolete; remove it, and use skein policy auto --param)",
+                           why.msg);
     }
     return 0;
 }

@@ -610,7 +610,9 @@ static void test_usage(void **unused _unused_)
     expect_error("stat", 2, "did you mean \"status\"?");
     expect_error("cordon hv1", 2, "did you mean \"host cordon\"?");
     expect_error("--socket x tag web1 a=b", 2, "did you mean \"vm tag\" or \"host tag\"?");
-    expect_error("hosts", 2, "did you mean \"host\"?");
+    expect_error("hosts", 2, "did you mean \"host list\"?");
+    expect_error("explain web1", 2, "did you mean \"why\"?");
+    expect_error("backup file", 2, "did you mean \"cluster backup\"?");
     expect_error("xyzzy", 2, "see skein --help");
     expect_error("host add --limit group", 2, "name the hosts to add");
     expect_error("vm hold", 2, "skein vm hold: specify a VM; see skein vm hold --help");
