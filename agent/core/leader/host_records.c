@@ -11,6 +11,7 @@
 #define PROPOSAL_KEY "host records"
 #define LOOK_EVERY_MS 1000
 #define CHANGES_PER_ENTRY 200
+#define INTERRUPTION_MAX_MS 60000
 #define BASELINE_DEADBAND_MILLICELSIUS 1000
 
 struct round {
@@ -138,17 +139,36 @@ static bool is_in_service(const struct round *r, const char *host)
     return state_get_cluster_shutdown_or_start(r->state) == NULL;
 }
 
-static void note_failure(const struct round *r, const char *host, Skein__HostPhase before,
-                         Skein__HostStatus *status)
+/* Returns true if the host is back after a moment and has not rebooted, as after an upgrade. */
+static bool was_only_interrupted(const struct round *r, const struct view_host *h,
+                                 const Skein__HostStatus *before, const Skein__HostStatus *status)
 {
+    msec absence = r->s->now.wall - (msec)status->failed_ms;
+    if (absence >= INTERRUPTION_MAX_MS)
+        return false;
+    /* An older capability would not reveal a reboot. */
+    if (view_time_since(h, VIEW_DESCRIBED, r->s->now) > absence)
+        return false;
+    return before->boot == status->boot;
+}
+
+/* `before` is NULL for a host without a recorded status. */
+static void note_failure(const struct round *r, const struct view_host *h,
+                         const Skein__HostStatus *before, Skein__HostStatus *status)
+{
+    if (before == NULL)
+        return;
     bool is_lost = status->phase == HOST_PHASE(UNKNOWN) || status->phase == HOST_PHASE(OFF);
-    if (before == HOST_PHASE(ON) && is_lost && is_in_service(r, host)) {
-        CODEC_SET(status, failed_ms, (uint64_t)r->s->now.wall);
-        status->has_recovered_ms = 0;
-        status->recovered_ms = 0;
+    if (before->phase == HOST_PHASE(ON) && is_lost && is_in_service(r, h->name))
+        CODEC_SET(status, failed_ms, MAX((uint64_t)r->s->now.wall, status->recovered_ms + 1));
+    if (status->phase != HOST_PHASE(ON) || status->failed_ms <= status->recovered_ms)
+        return;
+    if (was_only_interrupted(r, h, before, status)) {
+        status->has_failed_ms = status->has_recovered_ms;
+        status->failed_ms = status->recovered_ms;
+    } else {
+        CODEC_SET(status, recovered_ms, MAX((uint64_t)r->s->now.wall, status->failed_ms));
     }
-    if (status->phase == HOST_PHASE(ON) && status->has_failed_ms && !status->has_recovered_ms)
-        CODEC_SET(status, recovered_ms, (uint64_t)r->s->now.wall);
 }
 
 /* ---- corrections ---- */
@@ -168,7 +188,7 @@ static void compare_host(const struct round *r, const struct view_host *h)
     } else {
         CODEC_SET(&status, phase, judge_silent_host(r, h, record));
     }
-    note_failure(r, h->name, host_record_phase(record), &status);
+    note_failure(r, h, recorded, &status);
     if (view_find(r->view, h->name) != NULL) /* only the view has thermal states */
         take_baseline(h, &status);
     if (status.heard_ms == 0)

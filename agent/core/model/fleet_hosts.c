@@ -122,8 +122,9 @@ static void set_last_failure(struct model_host *h, const struct state *state,
     const Skein__HostStatus *status = state_host_status(state, h->name);
     if (status == NULL || !status->has_failed_ms)
         return;
-    h->last_failure = status->has_recovered_ms ? reported_time(in_world(now, status->recovered_ms))
-                                               : moment_world(now);
+    bool has_recovered = status->recovered_ms >= status->failed_ms;
+    h->last_failure =
+        has_recovered ? reported_time(in_world(now, status->recovered_ms)) : moment_world(now);
 }
 
 void fleet_add_host(struct fleet_model *fleet, const struct view_host *host,

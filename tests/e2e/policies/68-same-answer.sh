@@ -92,6 +92,10 @@ for policy in "${POLICIES[@]}"; do skein policy off --yes "$policy" $(as admin) 
 sim ctl load vm7 0.01 >/dev/null
 check "an idle VM has an idle time" wait_until 30 snapshot_has '[.vms[] | select(.idle_since).name] | index("vm7")'
 check "a standby is no failure" snapshot_has 'all(.hosts[]; .last_failure == null)'
+sim agent stop hv6
+wait_until 60 snapshot_has '.hosts[5].last_failure == .taken_at'
+sim agent start hv6
+check "nor is a restart of an agent" wait_until 60 snapshot_has '.hosts[5] | .state == "up" and .last_failure == null'
 sim power hv6 off
 check "a power cut is one" wait_until 60 snapshot_has '.hosts[5].last_failure == .taken_at'
 sim power hv6 on
