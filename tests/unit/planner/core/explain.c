@@ -4,7 +4,10 @@
 #include <stdio.h>
 
 #include "planner/core/constraints/places.h"
+#include "planner/core/elsewhere.h"
 #include "proto/base/util.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define HOST(name)                                                                                 \
     "{\"name\":\"" name "\",\"state\":\"up\",\"cpu\":{\"cores\":8},"                               \
@@ -144,6 +147,22 @@ static void a_rest_after_failures_is_no_rule_to_remove(void **state)
             PLANNER_DRAIN, 0);
     assert_string_equal(find(r, "BACK_OFF")->why.message, "v rests");
     assert_null(strstr(find(r, "BACK_OFF")->why.relax, "remove"));
+}
+
+static void a_back_off_hides_no_obstacle_of_a_host(void **state _unused_)
+{
+    static const char snapshot[] =
+        SNAP(HOST("a") "," HOST("b") "," HOST("c"), VM("v", "a", "4096") "," VM("w", "b", "6144"),
+             "{\"name\":\"" MODEL_BACK_OFF "v rests\",\"type\":\"keep\",\"vms\":[\"v\"]}");
+    _cleanup_json_ json_t *doc = NULL;
+    struct err err;
+    assert_ok(elsewhere_ask(snapshot, strlen(snapshot), "v", &doc, &err), &err);
+    const json_t *full = json_array_get(json_at(doc, "places"), 0);
+    const json_t *empty = json_array_get(json_at(doc, "places"), 1);
+    assert_string_equal(text_of(full, "code"), "MEMORY");
+    assert_false(json_path_is_true(full, "possible"));
+    assert_string_equal(text_of(empty, "code"), "BACK_OFF");
+    assert_true(json_path_is_true(empty, "possible"));
 }
 
 static struct planner_result *run_limited(struct model **ret_m, const char *snapshot,
@@ -334,6 +353,7 @@ int main(void)
         cmocka_unit_test(finds_conflicts_through_other_vms),
         cmocka_unit_test(one_that_cannot_move_does_not_stop_the_rest),
         cmocka_unit_test(a_rest_after_failures_is_no_rule_to_remove),
+        cmocka_unit_test(a_back_off_hides_no_obstacle_of_a_host),
         cmocka_unit_test(no_mode_makes_more_moves_than_allowed),
         cmocka_unit_test(each_place_has_its_reason),
         cmocka_unit_test(leaves_room_for_a_lost_host),
