@@ -1,4 +1,5 @@
 /** One VM: why it is where it is, where else it could be and why not, its tags and its history. */
+import { isShutOff } from './actions.js'
 import { agentTime, call, vmNames, vmsOf } from './api.js'
 import { chartsOf } from './charts.js'
 import { destinationsCard } from './destinations.js'
@@ -70,7 +71,7 @@ export async function vmPage(view) {
   const found = withRefusals(await vmsOf(listed.host), fleet).find(isIt)
   const vm = shown = found ?? { ...listed, state: 'migrating' } // it has just left that host
   const settling = (inTransit || !found) && 'The destinations appear when the migration has settled.'
-  const obstacle = vm.availability ? `The VM cannot migrate, because ${vm.host} does not report it.` : settling
+  const obstacle = vm.availability && !isShutOff(vm) ? `The VM cannot migrate, because ${vm.host} does not report it.` : settling
   const [{ reasons }, tags, ha, holds, charts] = await Promise.all([call(`/v1/vms/${vm.uuid}/why`).catch(() => ({})), tagsOf(vm.uuid, vm.tags), haOfHost(vm.host), readHolds().catch(() => []),
     chartsOf(view, { kind: 'vm', name: vm.uuid })])
   const record = ha?.vms.find(isIt)

@@ -23,12 +23,29 @@ static void say_place(struct why *w, const struct subject *s)
     char load[WHY_LOAD_SIZE];
     why_format_host_load(
         json_find_object_by_string(json_at(hosts, "hosts"), "name", text_of(s->vm, "host")), load);
-    why_add_line(w, "%s (%s) is on %s, which has %s.", s->name, state, text_or(s->vm, "host", "?"),
-                 load);
+    if (json_path_equals(s->vm, "availability", "unknown"))
+        why_add_line(w, "%s (%s) is on %s, which does not report its VMs.", s->name, state,
+                     text_or(s->vm, "host", "?"));
+    else
+        why_add_line(w, "%s (%s) is on %s, which has %s.", s->name, state,
+                     text_or(s->vm, "host", "?"), load);
     _cleanup_(freep) char *path = xasprintf("/v1/vms/%s/why", s->uuid);
     _cleanup_json_ json_t *history = fetch_optional(w->cli, path);
     JSON_EACH (reason, json_at(history, "reasons"))
         why_add_line(w, "%s", text_of(reason, "message"));
+}
+
+/* The VM is not protected, and its host reports it as shut off. */
+static void say_down_on_own_host(struct why *w, const struct subject *s)
+{
+    if (json_path_is_true(s->vm, "desired.awaits_host"))
+        why_add_desired_state(w, s->vm);
+    else
+        why_add_line(w, "It should run, but has stopped without a shutdown. High availability does "
+                        "not protect it, so nothing restarts it.");
+    why_suggest_command(w, SHELL("skein vm start %s", s->argument));
+    why_add_findings(w, s->name);
+    why_add_line(w, "To leave it off, run: %s", SHELL("skein ha acknowledge %s", s->argument));
 }
 
 /* Explains what high availability does about a VM that is down or whose host is lost. */
@@ -36,11 +53,21 @@ static void say_outage(struct why *w, const struct subject *s)
 {
     _cleanup_json_ json_t *ha = fetch_optional(w->cli, "/v1/ha");
     const json_t *vm = json_find_object_by_string(json_at(ha, "vms"), "uuid", s->uuid);
+    bool is_shut_off = json_path_equals(s->vm, "state", "stopped");
+    if (is_shut_off && text_at(vm, "obstacle.reason") != NULL) {
+        say_down_on_own_host(w, s);
+        return;
+    }
     if (text_at(vm, "waiting") != NULL)
         why_add_line(w, "Its restart waits: %s", text_at(vm, "waiting"));
     else if (text_at(vm, "obstacle.reason") != NULL)
         why_add_line(w, "High availability does not restart it, because %s.",
                      text_at(vm, "obstacle.reason"));
+    if (json_path_equals(vm, "obstacle.code", "LOCAL_DISK")) {
+        why_add_line(w, "Its disks are only on %s, so it can run again only there.",
+                     text_of(s->vm, "host"));
+        why_suggest_command(w, SHELL("skein why %s", text_of(s->vm, "host")));
+    }
     const json_t *step = why_find_step(w, text_of(s->vm, "host"));
     if (text_at(step, "command") != NULL)
         why_suggest_command(w, text_at(step, "command"));

@@ -201,8 +201,8 @@ static void add_vm(struct table *t, const json_t *vm, json_t *notes)
         json_put_string(notes, code, text_or(vm, "obstacle.remedy", "?"));
     if (code[0] != '\0' && json_path_equals(vm, "availability", "down"))
         json_put_string(notes, "down",
-                        "to accept that a VM stays down, run: skein ha "
-                        "acknowledge VM");
+                        "if its host is up, start the VM with skein vm start VM; to accept that a "
+                        "VM stays down, run: skein ha acknowledge VM");
     JSON_EACH (delay, delays) {
         const char *type = text_or(delay, "type", "?");
         buf_addf(&detail, "%sstorage delay: %s", detail.len > 0 ? "; " : "", type);

@@ -102,6 +102,7 @@ reports_down_vms() {
     wait_until 20 finding_says SKEIN_VMS_DOWN "^2 VMs that ran on $dead are down: db1, db2; 2 crashed$"
     virsh_on "$dead" start db2
     wait_until 5 finding_says SKEIN_VMS_DOWN "^1 VM that ran on $dead is down: db1;"
+    wait_until 10 prints "try: skein vm start db1" skein_on "$alive" why db1
     # shellcheck disable=SC2046
     skein_on "$alive" ha acknowledge $(as operator) db1
     wait_until 5 no_finding SKEIN_VMS_DOWN
