@@ -106,6 +106,18 @@ static void check_maintenance(const struct preview *p)
     }
 }
 
+static void check_restore(const struct preview *p)
+{
+    JSON_EACH (item, json_at(p->command, "hosts")) {
+        const Skein__RollHost *h =
+            roll_host(state_roll(p->c->state), or_empty(json_string_value(item)));
+        if (h != NULL && h->failed && h->stage == ROLL_STAGE(WORKS))
+            api_warn(p->warnings, WARNING_UPDATE_FAILED,
+                     "the update of %s has failed, and the host may be only partly updated",
+                     h->host);
+    }
+}
+
 /* ---- selectors ---- */
 
 static size_t count_vms(const struct preview *p, const json_t *selectors, size_t limit)
@@ -228,7 +240,8 @@ json_t *command_list_warnings(const struct api_context *c, const struct trust_co
         {"rule-set", check_rule},         {"rule-remove", check_rule},
         {"order", check_order},           {"policy-switch", check_switch},
         {"policy-promote", check_switch}, {"reject", check_rejection},
-        {"cancel", check_rejection},
+        {"cancel", check_rejection},      {"restore", check_restore},
+        {"uncordon", check_restore},
     };
 
     const struct preview p = {c, t, t->command, c->step->now.wall, json_array()};

@@ -19,6 +19,7 @@
     X(CANNOT_UNDO, "cannot-undo", NULL) \
     X(POLICIES_PAUSED, "policies-paused", "to end that, run: skein policy resume") \
     X(HOST_DOWN, "host-down", "when it has been repaired, restore it") \
+    X(UPDATE_FAILED, "update-failed", "for the cause, run: skein roll show") \
     X(DRAIN_CONTINUES, "drain-continues", "to end the drain, restore the host") \
     X(STOPS_VMS, "stops-vms", NULL) \
     X(SUSPENDS_VMS, "suspends-vms", NULL) \

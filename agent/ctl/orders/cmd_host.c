@@ -1,5 +1,6 @@
 /* skein host cordon, uncordon, maintenance, restore: signed orders about hosts. (cmd_drain.c
  * drains.) */
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/consequences.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
@@ -39,6 +40,9 @@ int host_order_sign(const struct cli *cli, const struct sign_args *sign, json_t 
     if (command == NULL)
         return err_set(err, ERR_INVALID, "a host name is not valid UTF-8 text");
     _cleanup_(freep) char *path = force_prepare(cli, "/v1/maintenance", command, force);
+    if (json_path_equals(command, "type", "restore") ||
+        json_path_equals(command, "type", "uncordon"))
+        return sign_previewed(cli, sign, command, path, ret, err);
     return sign_command(cli, sign, command, path, ret, err);
 }
 
@@ -134,7 +138,7 @@ static int restore_and_return(const struct cli *cli, const struct sign_args *sig
     const struct drain_hosts hosts = {(const char **)cli->operands, (size_t)cli->n_operands};
     _cleanup_(sign_closep) struct signer *signer = NULL;
     _cleanup_json_ json_t *answer = NULL;
-    if (sign_open(cli, sign, &signer, err) < 0)
+    if (sign_open(cli, sign, &signer, err) < 0 || command_preview(cli, signer, command, err) < 0)
         return -(int)err->code;
     struct self_approval approval = self_approval_open(cli, signer, sign, wait);
     bool returns = !json_path_is_true(command, "no_return");

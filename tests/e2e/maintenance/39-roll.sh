@@ -88,6 +88,7 @@ check "at $lost, and no other host has begun" roll ".state == \"stopped\" and [.
 check "status says so, and what to do" eval 'skein status -o json |
     jq -e ".health[] | select(.code == \"SKEIN_ROLL_STOPPED\") | (.message | contains(\"$lost did not come back\")) and (.remedy | contains(\"resume\"))"'
 check "all else is as before" eval 'wait_until 20 states "[\"$lost offline\"]" && all_guests_well'
+check "a restore warns of the failed update" prints "the update of $lost has failed" exits 1 skein restore --no-return "$lost" $(as operator)
 check "an operator cancels it" skein roll cancel $(as operator)
 sim power "$lost" on
 check "the host that failed takes no VMs when it is back" wait_until 30 states "[\"$lost draining\"]"
