@@ -30,8 +30,9 @@ static const struct entry {
      ERR_OK,
      {NULL},
      {"lost-image", "a disk image on the destination was deleted or replaced during the migration",
-      "if the VM runs on the destination, do not shut it down, and save the open image with the "
-      "command that skein status shows; then find out what removed the file"}},
+      "if the VM is still on the source, its disks are intact, so repeat the move; if it runs on "
+      "the destination, do not shut it down, and save the open image with the command that skein "
+      "status shows; in both cases, find out what removed the file"}},
     {CAUSE_DAMAGED_COPY,
      ERR_OK,
      {NULL},

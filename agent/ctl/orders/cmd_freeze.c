@@ -120,6 +120,10 @@ CLI_COMMAND(
                 voter);
     }
     consequences_print(cli, a.keeps_ha ? RESTRICTION_FREEZE_KEEP_HA : RESTRICTION_FREEZE);
+    if (a.keeps_ha && cli->format != CLI_JSON)
+        fputs("note: only protected VMs restart; the other VMs of a failed host start again after "
+              "the freeze\n",
+              stderr);
     if (!a.keeps_ha && is_ha_enabled(cli))
         fputs("warning: the freeze also suspends high availability: no failed host is fenced, and "
               "no VM is restarted, even after a power cut; to leave restarts working, run skein "

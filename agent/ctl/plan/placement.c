@@ -223,7 +223,8 @@ static char *refusal_text(const json_t *answer)
     }
     buf_adds(&text, json_object_size(counts) > 0 ? ")" : "");
     const char *copy = text_at(json_find_object_by_string(rejected, "code", "LOCAL_DISK"), "relax");
-    if (copy != NULL)
+    /* A policy that refuses the VM's own host may refuse the others after a copy too. */
+    if (copy != NULL && json_object_get(counts, "POLICY") == NULL)
         buf_addf(&text, "; possible if you %s", copy);
     const char *sleeper = json_string_value(json_array_get(json_at(answer, "wake.hosts"), 0));
     _cleanup_(freep) char *sleepers = json_join(json_at(answer, "wake.hosts"), ", ");

@@ -223,11 +223,13 @@ static void ask_about_local_disks(struct enabling *e, const struct enable_args *
     e->voters_now = (int)json_array_size(json_at(e->status, "voters"));
     const struct installation how = plan_installation(e, MIN(e->voters_now, INSTALLED_VOTERS));
     e->disks = power_local_disks_list(e->model, &how);
+    e->allows_copies = a->copy_disks && power_local_disks_need_consent(e->model);
+    if (a->copy_disks && e->model->storage_local == STORAGE_LOCAL_STAY)
+        steps_print(&e->steps, "--copy-disks has no effect while " STORAGE_LOCAL_KEY " is stay.\n");
     if (e->disks != NULL) {
         _cleanup_(freep) char *text = power_local_disks_describe(e->disks);
         bool may_ask = !a->dry_run && !a->sign.yes && isatty(STDIN_FILENO);
         steps_print(&e->steps, "%s\n", text);
-        e->allows_copies = a->copy_disks;
         if (!e->allows_copies && may_ask)
             e->allows_copies = confirm("Copy these disks?");
         else if (!e->allows_copies)

@@ -25,11 +25,14 @@ static double estimate_seconds(const struct model_host *h, int64_t mib)
     return (double)mib * MEGABITS_PER_MIB / (double)(mbps > 0 ? mbps : SLOW_LINK_MBPS);
 }
 
+bool power_local_disks_need_consent(const struct model *m)
+{
+    return m->storage_local == STORAGE_LOCAL_UNSET || m->storage_local == STORAGE_LOCAL_DRAIN;
+}
+
 json_t *power_local_disks_list(const struct model *m, const struct installation *how)
 {
-    if (m->n_hosts == 0)
-        return NULL;
-    if (m->storage_local != STORAGE_LOCAL_UNSET && m->storage_local != STORAGE_LOCAL_DRAIN)
+    if (m->n_hosts == 0 || !power_local_disks_need_consent(m))
         return NULL;
     struct model after = *m;
     _cleanup_(freep) struct model_host *hosts =

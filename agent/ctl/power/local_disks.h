@@ -14,5 +14,7 @@ char *power_local_disks_describe(const json_t *disks);
 
 /* Returns true if the policy may copy the local disk of any running VM. */
 bool power_local_disks_are_copied(const struct model *m);
+/* Returns true if storage.local neither lets power saving copy disks nor forbids all copies. */
+bool power_local_disks_need_consent(const struct model *m);
 
 #endif

@@ -158,7 +158,7 @@ static void review_failures(struct review *r)
     int64_t n = r->to->failed_arrivals;
     if (n > 0 && r->must_leave)
         add(r, RANK_FAILURE * (int)MIN(n, (int64_t)FAILURES_COUNTED), FIT_MAY_NOT_RECEIVE,
-            "the last migration to %s failed", r->to->name);
+            "the last migration of any VM to %s failed", r->to->name);
 }
 
 static int64_t growth_in_directory_mib(const struct model_vm *vm, const char *directory)

@@ -196,7 +196,8 @@ static milli rate_if_up(struct shared *s, int vm, int host)
 }
 
 /* A preference wakes no host, because it would undo every consolidation. */
-static void find_preferred_sleeper(struct shared *s, int vm, milli here, char ret[FIT_TEXT_MAX])
+static void find_preferred_sleeper(struct shared *s, int vm, milli best_awake,
+                                   char ret[FIT_TEXT_MAX])
 {
     const struct model *m = s->conf.model;
     /* A host in standby has no measurements, so an error is not the policy's fault. */
@@ -204,7 +205,7 @@ static void find_preferred_sleeper(struct shared *s, int vm, milli here, char re
     for (int h = 0; h < m->n_hosts && ret[0] == '\0'; h++) {
         if (m->hosts[h].state != HOST_STANDBY)
             continue;
-        if (shared_preference(s, s->own, vm, h) >= here + SHARED_POINT)
+        if (shared_preference(s, s->own, vm, h) >= best_awake + SHARED_POINT)
             sandbox_text(ret, FIT_TEXT_MAX,
                          "%s prefers %s, which is in standby; a preference wakes no host, but the "
                          "hook plan can call c:wake",
@@ -259,9 +260,9 @@ static void add_preference(struct wishes *w, struct known_ratings *known, int vm
     bool is_current = same != NULL && (!known->reads_state || same->n_moves == w->n_moves);
     if (is_current && same->best <= here && rate_if_up(s, vm, same->home) <= here)
         return;
-    find_preferred_sleeper(s, vm, here, known->sleeper);
     struct ratings ratings = rate_hosts(w, known, same, vm);
     milli best = ratings.best;
+    find_preferred_sleeper(s, vm, MAX(here, best), known->sleeper);
     for (int h = 0; h < m->n_hosts; h++)
         better[h] = ratings.points[h] >= here + SHARED_POINT;
     ratings.vm_class = classify(w, known, vm); /* the policy may have read further fields */
