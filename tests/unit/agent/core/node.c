@@ -29,7 +29,9 @@ static bool is_capability(const struct effect *e)
 {
     Skein__Frame *frame =
         e->kind == EFFECT_SEND ? skein__frame__unpack(NULL, e->len, e->data) : NULL;
-    bool is = frame != NULL && frame->kind_case == SKEIN__FRAME__KIND_CAPABILITY;
+    /* Without a host, the frame has only the protocol version. */
+    bool is = frame != NULL && frame->kind_case == SKEIN__FRAME__KIND_CAPABILITY &&
+              frame->capability->host != NULL;
     skein__frame__free_unpacked(frame, NULL);
     return is;
 }
