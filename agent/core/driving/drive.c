@@ -454,14 +454,38 @@ void driver_revisit(struct driver *driver, struct step *s, const struct view *vi
     }
 }
 
-/* A command that follows the plan must find each VM on its destination. */
-static bool awaits_host_reports(const struct step *s, const struct view *view, const struct plan *p)
+/* Returns true if the hosts' reports show the VM as the action has left it. */
+static bool is_result_reported(const struct view *view, const struct plan_move *move)
 {
     const struct view_host *host;
-    for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++)
-        if (term_has_just_migrated(s, i) &&
-            (view_vm(view, i->move->uuid, &host) == NULL || text_is(host->name, i->move->from)))
+    const Skein__VmDetail *vm = view_vm(view, move->uuid, &host);
+    bool is_active = vm != NULL && vm->state != SKEIN__VM_STATE__VM_STOPPED;
+    if (move->type == PLAN_MIGRATE)
+        return vm != NULL && !text_is(host->name, move->from);
+    if (move->type == PLAN_START)
+        return is_active && text_is(host->name, move->to);
+    if (move->type == PLAN_SHUTDOWN)
+        return !is_active;
+    return true;
+}
+
+static bool is_last_action_of_vm(const struct plan *p, const struct plan_item *item)
+{
+    for (const struct plan_item *later = item + 1; later < p->items + p->body->n_moves; later++)
+        if (plan_item_state(later) == SUCCEEDED && text_is(later->move->uuid, item->move->uuid))
+            return false;
+    return true;
+}
+
+/* A command that follows the plan must find each VM as the plan has left it. */
+static bool awaits_host_reports(const struct step *s, const struct view *view, const struct plan *p)
+{
+    for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++) {
+        if (!term_has_just_succeeded(s, i) || is_result_reported(view, i->move))
+            continue;
+        if (is_last_action_of_vm(p, i))
             return true;
+    }
     return false;
 }
 

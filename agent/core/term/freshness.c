@@ -73,11 +73,15 @@ int term_check_can_plan(const struct term *term, const struct step *s, const str
     return 0;
 }
 
-bool term_has_just_migrated(const struct step *s, const struct plan_item *item)
+bool term_has_just_succeeded(const struct step *s, const struct plan_item *item)
 {
     return plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
-           item->move->type == PLAN_MIGRATE &&
            is_within(s->now.wall, (msec)item->report->ended_at_ms, LEADER_SEEN_MS);
+}
+
+bool term_has_just_migrated(const struct step *s, const struct plan_item *item)
+{
+    return item->move->type == PLAN_MIGRATE && term_has_just_succeeded(s, item);
 }
 
 const struct plan_move *term_find_unreported_migration(const struct step *s,

@@ -72,6 +72,8 @@ bool term_knows_fleet(const struct term *term, const struct step *s, const struc
  * hosts that it knows, however many others are silent. */
 int term_check_can_plan(const struct term *term, const struct step *s, const struct view *view,
                         const struct state *state, struct err *err);
+/* These return true while the hosts' reports may not show the action's result yet. */
+bool term_has_just_succeeded(const struct step *s, const struct plan_item *item);
 bool term_has_just_migrated(const struct step *s, const struct plan_item *item);
 /* Returns a migration that has just ended and whose VM no host reports yet, or NULL. A snapshot
  * would omit that VM, and its capacity would appear free. */

@@ -300,6 +300,29 @@ static void a_vm_that_starts_on_its_former_host_has_returned(void **state _unuse
     assert_null(admin_host(admin, "hv3"));
 }
 
+static void a_start_ends_when_its_host_has_reported_the_vm(void **state _unused_)
+{
+    WITH_WORLD(9);
+    w.stopped[1] = true;
+    w.vm_at[1] = 2;
+    world_run(&w, 2000);
+    w.views_frozen = true;
+    const struct plan *p =
+        add_approved_plan(&w, "alpha", WORK_DRAIN, &(struct test_move){0, 1, "hv3", "hv3"}, 1);
+    p->body->moves[0].type = PLAN_START;
+    start_plan(&w, p);
+    assert_int_equal(apply_entry(&w, test_permit(wall(&w), p, "s1-0", w.term, 1)), ERR_OK);
+    assert_int_equal(apply_entry(&w, test_report(wall(&w), p->body->id, "s1-0", A(SUCCEEDED))),
+                     ERR_OK);
+    world_run(&w, 1000);
+    assert_int_equal(p->state, S(ONGOING));
+
+    w.stopped[1] = false;
+    show_host(&w, 2);
+    world_run(&w, 500);
+    assert_int_equal(p->state, S(SUCCEEDED));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -318,6 +341,7 @@ int main(void)
         cmocka_unit_test(a_migration_keeps_its_slot_while_its_destination_receives_it),
         cmocka_unit_test(a_vm_on_a_third_host_ends_a_forgotten_migration_at_once),
         cmocka_unit_test(a_vm_that_starts_on_its_former_host_has_returned),
+        cmocka_unit_test(a_start_ends_when_its_host_has_reported_the_vm),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
