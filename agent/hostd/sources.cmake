@@ -24,6 +24,7 @@ take_sources(skein_hostd_shared skein_tls
     tls/signed/succession.c
     tls/signed/voucher.c
     tls/transport/knock.c
+    tls/transport/relay.c
 )
 
 take_sources(skein_hostd_shared skein_planner_core

@@ -12,7 +12,7 @@ maps=("$build"/agent/hostd/{skein-hostd,skein-libvirt}.map)
 # Of the planner and of high availability, root may have only parsers and tables that need no model of the fleet.
 allowed='^(proto|tls/(pki|signed|authority)|agent/(hostd|setup)|agent/core/(base|orders|permits|plan|sensors|storage))/'
 allowed+='|^agent/io/(base|certificates|config|definition|host|hostd|hypervisor|libvirt)/'
-allowed+='|^(tls/transport/knock|agent/io/(effects/roll_program|http/doctor_host))\.c'
+allowed+='|^(tls/transport/(knock|relay)|agent/io/(effects/roll_program|http/doctor_host))\.c'
 allowed+='|^agent/core/(ha/(command|signed|restart_terms)|model/judge_rdma)\.c|^planner/core/(model/|constraints/fit_codes|plan/action_type)'
 # One function of each subject that must stay out, in case its file moves into an allowed directory.
 forbidden=(planner_run model_from_fleet state_apply admin_apply tokens_apply ha_new view_new manager_nova_ops manager_kubevirt_ops

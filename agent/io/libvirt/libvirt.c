@@ -531,7 +531,7 @@ static int lv_open(const struct hypervisor_conf *conf, const char *uri, struct h
                    struct err *err)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
-    const char *peer = conf->peer_uri != NULL ? conf->peer_uri : "qemu+tls://HOST/system";
+    const char *peer = conf->peer_uri != NULL ? conf->peer_uri : LIBVIRT_PEER_URI;
     if (strstr(uri, ":/") == NULL)
         return err_set(err, ERR_INVALID, "hypervisor: \"%s\" is not a libvirt URI like \"%s\"", uri,
                        "qemu:///system");

@@ -25,8 +25,9 @@ extern const struct hypervisor_ops hypervisor_libvirt_ops;
 
 #define LIBVIRT_EVENTS 10
 #define LIBVIRT_TLS_PORT "16514"
-#define LIBVIRT_IDLE 4   /* connections kept for the next calls */
-#define LIBVIRT_LOOKS 16 /* connections to other hosts at once */
+#define LIBVIRT_PEER_URI "qemu+tls://HOST/system" /* the default */
+#define LIBVIRT_IDLE 4                            /* connections kept for the next calls */
+#define LIBVIRT_LOOKS 16                          /* connections to other hosts at once */
 #define LIBVIRT_CONNECTION_LOST "the connection to libvirtd was lost while reading the host's state"
 
 struct subject;  /* host/host.h: a VM that would leave */
@@ -161,6 +162,9 @@ char *libvirt_peer_uri(const struct libvirt *lv, const char *host); /* the calle
 /* Of equal keys only one is open at a time: a libvirtd that hangs there holds one thread here. */
 int libvirt_peer_begin(struct libvirt *lv, const char *host, const char *key,
                        enum libvirt_peer_use use, struct libvirt_peer *ret, struct err *err);
+/* Like ASK, for the files of a move. It connects to the destination's migration address. */
+int libvirt_peer_begin_for_files(struct libvirt *lv, const struct hv_move *move, const char *key,
+                                 struct libvirt_peer *ret, struct err *err);
 void libvirt_peer_end(struct libvirt_peer *peer);
 
 /* Adds all that only both hosts together can say: what runs on the VM's disks, and what the other

@@ -5,11 +5,17 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "agent/io/config/libvirt_conf.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "proto/base/fd.h"
+#include "proto/base/log.h"
+#include "tls/transport/relay.h"
 
 #define CONNECT_PATIENCE 3000 /* of a look at another host, until its libvirtd accepts */
 /* A drain reuses a connection for this long after the TLS handshake checked the certificates. */
 #define REUSE_SECONDS 20
+#define KEEPALIVE_SECONDS 2
+#define KEEPALIVE_COUNT 3
 
 char *libvirt_peer_uri(const struct libvirt *lv, const char *host)
 {
@@ -22,6 +28,7 @@ static int connect_error(const char *host, const char *why, struct err *err)
     return err_set(err, ERR_UNAVAILABLE, "libvirt at %s is not responding: %s", host, why);
 }
 
+/* Returns the connected socket, or a negative code. */
 static int try_connect(const struct addrinfo *a, const char *host, struct err *err)
 {
     int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), status = 0;
@@ -35,16 +42,15 @@ static int try_connect(const struct addrinfo *a, const char *host, struct err *e
         status = ETIMEDOUT;
     else
         getsockopt(fd, SOL_SOCKET, SO_ERROR, &status, &len);
+    if (status == 0)
+        return fd;
     close(fd);
-    return status == 0 ? 0 : connect_error(host, strerror(status), err);
+    return connect_error(host, strerror(status), err);
 }
 
-/* libvirt itself would wait for minutes for a host that is switched off, here and, when it
- * migrates, in libvirtd, where nothing can be aborted before it is connected. */
-int libvirt_check_reachable(const struct libvirt *lv, const char *host, struct err *err)
+/* Returns a socket that is connected to libvirt's TLS port, or a negative code. */
+static int connect_to_tls_port(const char *host, struct err *err)
 {
-    if (strncmp(lv->peer_uri, "qemu+tls://HOST/", 16) != 0)
-        return 0; /* another port or transport: unknown to us */
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
     int rc = getaddrinfo(host, LIBVIRT_TLS_PORT, &hints, &list);
     if (rc != 0)
@@ -54,7 +60,17 @@ int libvirt_check_reachable(const struct libvirt *lv, const char *host, struct e
     for (const struct addrinfo *a = list->ai_next; rc < 0 && a != NULL; a = a->ai_next)
         rc = try_connect(a, host, &last); /* a dual-stack host may listen on only one address */
     freeaddrinfo(list);
-    return rc < 0 ? err_set(err, last.code, "%s", last.msg) : 0;
+    return rc < 0 ? err_set(err, last.code, "%s", last.msg) : rc;
+}
+
+/* libvirt itself would wait for minutes for a host that is switched off, here and, when it
+ * migrates, in libvirtd, where nothing can be aborted before it is connected. */
+int libvirt_check_reachable(const struct libvirt *lv, const char *host, struct err *err)
+{
+    if (strncmp(lv->peer_uri, "qemu+tls://HOST/", 16) != 0)
+        return 0; /* another port or transport: unknown to us */
+    _cleanup_(closep) int fd = connect_to_tls_port(host, err);
+    return MIN(fd, 0);
 }
 
 /* ---- reuse ---- */
@@ -163,10 +179,48 @@ int libvirt_peer_begin(struct libvirt *lv, const char *host, const char *key,
         peer.conn = use == LIBVIRT_PEER_LOOK ? virConnectOpenReadOnly(uri) : virConnectOpen(uri);
         if (peer.conn == NULL)
             return libvirt_error(err, "connecting to %s", uri);
-        virConnectSetKeepAlive(peer.conn, 2, 3);
+        virConnectSetKeepAlive(peer.conn, KEEPALIVE_SECONDS, KEEPALIVE_COUNT);
         if (use == LIBVIRT_PEER_REUSE)
             allow_reuse(peer.conn, uri);
     }
+    *ret = peer;
+    peer.lv = NULL;
+    return 0;
+}
+
+/* Between sites, the traffic to that address is shaped for QEMU alone (migration/site_link.h). */
+static bool sends_files_to_migration_address(const struct libvirt *lv, const struct hv_move *move)
+{
+    return move->migration_address[0] != '\0' && !move->how.between_sites &&
+           strcmp(lv->peer_uri, LIBVIRT_PEER_URI) == 0;
+}
+
+int libvirt_peer_begin_for_files(struct libvirt *lv, const struct hv_move *move, const char *key,
+                                 struct libvirt_peer *ret, struct err *err)
+{
+    if (!sends_files_to_migration_address(lv, move))
+        return libvirt_peer_begin(lv, move->to, key, LIBVIRT_PEER_ASK, ret, err);
+    struct err refusal;
+    int fd = connect_to_tls_port(move->migration_address, &refusal);
+    if (fd < 0) { /* a firewall may open only QEMU's ports on that network */
+        log_warn("VM %s: its files go to the host name %s instead of the migration network: %s",
+                 move->vm, move->to, refusal.msg);
+        return libvirt_peer_begin(lv, move->to, key, LIBVIRT_PEER_ASK, ret, err);
+    }
+    _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
+    _cleanup_(freep) char *socket_name = NULL;
+    if (peer_reserve(lv, move->to, key, &peer.slot, err) < 0) {
+        close(fd);
+        return -(int)err->code;
+    }
+    peer.lv = lv;
+    if (relay_start(fd, move->to, LIBVIRT_PKI_DIRECTORY, &socket_name, err) < 0)
+        return err_wrap(err, "connecting to libvirt at %s", move->migration_address);
+    _cleanup_(freep) char *uri = xasprintf("qemu+unix:///system?socket=%s", socket_name);
+    peer.conn = virConnectOpen(uri);
+    if (peer.conn == NULL)
+        return libvirt_error(err, "connecting to libvirt at %s", move->migration_address);
+    virConnectSetKeepAlive(peer.conn, KEEPALIVE_SECONDS, KEEPALIVE_COUNT);
     *ret = peer;
     peer.lv = NULL;
     return 0;

@@ -26,6 +26,7 @@ FILES="db.qcow2 db.raw"
 sums() { on "$1" "md5sum $FILES; getfacl $FILES"; }
 has_sums() { sums "$1" | cmp - "$WORK/sums"; }
 sent_at_most() { moved_mib transferred_mib && (($(moved_mib transferred_mib) <= $1)); }
+migration_network_mib() { on "$1" 'cat /proc/net/dev' | awk '$1 == "eth1:" { print int($2 / 1048576) + 0 }'; }
 is_private() { on "$1" 'test "$(stat -c "%U %a" .skein-copies .skein-copies/*.kept | sort -u | xargs)" = "root 600 root 700"'; }
 
 add_shut_off hv1 db
@@ -44,8 +45,10 @@ cancel
 check "after a cancellation, what has arrived is kept" wait_until 30 has_copy hv2 db.qcow2
 check "and nothing else" wait_until 30 on hv2 'test -z "$(ls)$(virsh -q pool-list --name --transient)"'
 wait_until 30 plan_ended "$(plan)" hv1
+before=$(migration_network_mib hv2)
 check "the next move succeeds" migrates db hv2
 check "and does not send that part again" sent_at_most 54
+check "the rest crosses the migration network" test $(($(migration_network_mib hv2) - before)) -ge "$(moved_mib transferred_mib)"
 check "the files are identical" has_sums hv2
 
 # ---- nothing mistakes a kept copy for a disk
@@ -61,7 +64,10 @@ on hv2 "qemu-io -c 'write -q -P 1 9M 64k' -c 'discard -q 12M 1M' db.qcow2; qemu-
 on hv1 'echo damage | dd of=$(echo .skein-copies/*_db.qcow2.kept) bs=1M seek=20 conv=notrunc status=none
     truncate -s -1500000 .skein-copies/*_db.qcow2.kept; head -c 3M /dev/urandom | tee -a .skein-copies/*_db.raw.kept >/dev/null'
 sums hv2 >"$WORK/sums"
-check "the VM moves back" migrates db hv1
+lab exec hv1 nft 'add table inet test; add chain inet test input { type filter hook input priority 0; };
+    add rule inet test input iifname eth1 tcp dport 16514 reject'
+check "the VM moves back, although libvirt's port is closed on the migration network" migrates db hv1
+lab exec hv1 nft delete table inet test
 check "and sends only what differs" sent_at_most 3
 check "the plan shows what that has saved" test "$(moved_mib saved_mib)" -ge 55
 check "the files are identical, also in owner, mode and ACL" has_sums hv1

@@ -160,7 +160,7 @@ int difference_begin(struct libvirt *lv, virDomainPtr dom, const struct subject 
     *d = (struct difference){dom, s, move, .live.flags = LIVE, .persistent.flags = PERSISTENT};
     if (read_elements(d, LIVE, &d->live.before, err) < 0 ||
         read_elements(d, PERSISTENT, &d->persistent.before, err) < 0 ||
-        libvirt_peer_begin(lv, move->to, key, libvirt_peer_use_for(move), &d->peer, err) < 0)
+        libvirt_peer_begin_for_files(lv, move, key, &d->peer, err) < 0)
         return -(int)err->code;
     d->copy = (struct file_copy){lv, move->uuid, d->peer.conn};
     size_t n_open = open_patches(d);

@@ -220,7 +220,7 @@ int disks_send(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
             ret->data_bytes +=
                 is_logical_volume(u) ? u->disk->capacity_bytes : file_copy_measure(u->path);
     }
-    if (libvirt_peer_begin(lv, move->to, key, LIBVIRT_PEER_ASK, &peer, err) < 0)
+    if (libvirt_peer_begin_for_files(lv, move, key, &peer, err) < 0)
         return -(int)err->code;
     const struct file_copy copy = {lv, move->uuid, peer.conn};
     file_copy_expect(&copy, ret->data_bytes);
