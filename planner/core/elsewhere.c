@@ -43,15 +43,8 @@ static void end_back_off(struct model *m, int vm)
     }
 }
 
-int elsewhere_ask(const char *snapshot, size_t len, const char *uuid, json_t **ret, struct err *err)
+json_t *elsewhere_list_places(struct model *m, int vm, bool copy_storage)
 {
-    _cleanup_(model_freep) struct model *m = NULL;
-    int rc = model_parse(snapshot, len, &m, err);
-    if (rc < 0)
-        return rc;
-    int vm = model_find_vm(m, uuid);
-    if (vm == MODEL_NONE)
-        return err_set(err, ERR_NOT_FOUND, "there is no VM %.60s; try: skein vm list", uuid);
     struct fit_refusal hold = {0};
     enum fit_code kept = fit_movable(m, vm, m->taken_at, 0, false, &hold);
     bool is_held = kept == FIT_HOLD || kept == FIT_BACK_OFF;
@@ -61,6 +54,7 @@ int elsewhere_ask(const char *snapshot, size_t len, const char *uuid, json_t **r
     struct planner_problem problem = {.model = m,
                                       .mode = PLANNER_MOVES,
                                       .now = m->taken_at,
+                                      .copy_storage = copy_storage,
                                       .n_plus = QUANTITY_UNKNOWN,
                                       .seed = m->seed};
     _cleanup_(places_freep) struct places *places = places_new(&problem);
@@ -68,6 +62,18 @@ int elsewhere_ask(const char *snapshot, size_t len, const char *uuid, json_t **r
     for (int host = 0; host < m->n_hosts; host++)
         if (host != m->vms[vm].host)
             json_array_append_new(list, answer_of(places, m, vm, host, is_held ? &hold : NULL));
-    *ret = json_pack("{s:o}", "places", list);
+    return list;
+}
+
+int elsewhere_ask(const char *snapshot, size_t len, const char *uuid, json_t **ret, struct err *err)
+{
+    _cleanup_(model_freep) struct model *m = NULL;
+    int rc = model_parse(snapshot, len, &m, err);
+    if (rc < 0)
+        return rc;
+    int vm = model_find_vm(m, uuid);
+    if (vm == MODEL_NONE)
+        return err_set(err, ERR_NOT_FOUND, "there is no VM %.60s; try: skein vm list", uuid);
+    *ret = json_pack("{s:o}", "places", elsewhere_list_places(m, vm, false));
     return 0;
 }

@@ -6,6 +6,7 @@
 #include <jansson.h>
 #include <stddef.h>
 
+#include "planner/core/model/model.h"
 #include "proto/base/err.h"
 
 /* snapshot: skein.snapshot/1. {"places": [{"host", "code", "message", "relax", "possible"}...]}.
@@ -13,5 +14,8 @@
  * move; a new reference. ERR_NOT_FOUND: the snapshot has no such VM. */
 int elsewhere_ask(const char *snapshot, size_t len, const char *uuid, json_t **ret,
                   struct err *err);
+
+/* Returns the same list for a parsed model, in which it lifts the VM's hold and back-off. */
+json_t *elsewhere_list_places(struct model *m, int vm, bool copy_storage);
 
 #endif

@@ -106,6 +106,37 @@ await run({
     say(warning.test(await decline(button('Save'))), 'the console asks before it replaces a colleague’s value')
     say(warning.test(admin('config', 'set', 'notices.console', 'https://c.example.org')), 'the command line gives the same warning')
   },
+  async why() {
+    colleague('vm', 'hold', '--for', '1h', '--reason', 'measuring', 'web2')
+    admin('host', 'cordon', 'hv1')
+    await go(page, `#/vm/${uuid(3)}`)
+    await shows(page, '#reasons', /It can run on hv[24].*hv[24].*It is held \(bert\).*measuring/s)
+    await shows(page, 'main tr', /hv1.*cordoned/)
+    const { reasons, destinations, command } = api(`/v1/vms/${uuid(3)}/why`)
+    const cli = JSON.parse(colleague('why', '-o', 'json', 'web2'))
+    // The load changes between two questions, and may swap two equal hosts. Each client shows times in its own way.
+    const steady = (lines) => lines.map((line) => line.replace(/, which has .*|until .*(?=: measuring)/, '').replace(/hv[24]/g, 'hv')).join('\n')
+    const expected = steady(reasons.map((one) => one.message))
+    say(reasons.map((one) => one.code).join() === 'host,destinations,held' && command === 'skein vm release web2', 'the API explains a held VM', expected)
+    say(steady(cli.reasons) === expected && cli.command === command, 'the command line gives the same reasons', steady(cli.reasons))
+    say(steady(await page.locator('#reasons span').allInnerTexts()) === expected, 'and so does the page', await page.innerText('#reasons'))
+    const verdicts = (list) => list.map(({ host, rank, possible }) => `${host} ${rank !== null} ${possible}`).sort().join()
+    const truth = 'hv1 false false,hv2 true true,hv4 true true'
+    say(verdicts(destinations) === truth && verdicts(cli.destinations) === truth, 'both refuse only the cordoned host', verdicts(destinations))
+    say((await page.locator('button.migrate').allInnerTexts()).sort().join() === 'Migrate to hv2,Migrate to hv4', 'and the page offers the others')
+    say(colleague('why', 'web2', 'hv1').includes(`Not to hv1: ${destinations.at(-1).message}`), 'one destination is explained with the same message')
+    admin('host', 'uncordon', 'hv1')
+    colleague('vm', 'release', 'web2')
+  },
+  async localDisk() {
+    await go(page, `#/vm/${uuid(2)}`)
+    await shows(page, '#reasons [data-code=local-disk]', 'no drain or policy moves it')
+    await button('Migrate to hv1').click()
+    await shows(page, '#life .badge', 'pending approval')
+    await shows(page, 'main', 'local disks are copied') // simulated hosts report no files
+    colleague('plan', 'approve', '--yes', '--wait', api('/v1/plans').plans[0].id)
+    say(api('/v1/vms').vms.find((vm) => vm.name === 'web1').host === 'hv1', 'a VM migrates with its local disk')
+  },
   async holds() {
     colleague('vm', 'hold', '--for', '24h', '--reason', 'benchmark', 'db1')
     admin('host', 'cordon', 'hv3')

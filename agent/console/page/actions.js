@@ -4,22 +4,28 @@ import { sentence } from './format.js'
 import { submit } from './parts.js'
 import { lifetimeForWork } from './lifetime.js'
 
-/** @typedef {import('./types.js').View} View @typedef {Pick<import('./types.js').Vm, 'name' | 'uuid' | 'state'>} Vm */
+/** @typedef {import('./types.js').View} View @typedef {Pick<import('./types.js').Vm, 'name' | 'uuid' | 'state' | 'local_disk_mib'>} Vm */
 
 const RESERVE_SECONDS = 60 // the signed request arrives within this time, and the leader then renews the reservation
 
 /** @param {Vm} vm */
 export const isShutOff = (vm) => vm.state === 'stopped'
 
+/** @param {Vm} vm @param {string} to */
+export const startCommand = (vm, to) => ({ type: 'migrate', vm: vm.name, uuid: vm.uuid, to, start: true })
+
+/** @param {Pick<Vm, 'uuid'>} vm */
+export const whyPath = (vm) => `/v1/vms/${encodeURIComponent(vm.uuid)}/why`
+
 /**
- * Returns the command that migrates a running VM or starts a VM that is shut off, and the lifetime of its signature. It names the VMs that a must rule takes along.
- * @param {Vm} vm @param {string} to @returns {Promise<[Record<string, unknown>, number | undefined]>}
+ * Returns the command that migrates a VM, and the lifetime of its signature. It names the VMs that a must rule takes along.
+ * @param {Vm} vm @param {string} to @param {object | null} given the parameters from the VM's whyPath() @returns {Promise<[Record<string, unknown>, number]>}
  */
-export async function moveCommand(vm, to) {
-  const command = { type: 'migrate', vm: vm.name, uuid: vm.uuid, to }
-  if (isShutOff(vm)) return [{ ...command, start: true }, undefined]
+export async function moveCommand(vm, to, given) {
+  const parameters = given ?? undefined
+  const command = { type: 'migrate', vm: vm.name, uuid: vm.uuid, to, parameters }
   /** @type {{moves?: {uuid: string, ms?: number, mib?: number}[]}} */
-  const { moves = [] } = await call('/v1/previews', { kind: 'moves', moves: [{ vm: vm.uuid, to }] }).catch(() => ({})) // if the preview fails, the real request reports the refusal
+  const { moves = [] } = await call('/v1/previews', { kind: 'moves', moves: [{ vm: vm.uuid, to }], parameters }).catch(() => ({})) // if the preview fails, the real request reports the refusal
   const others = moves.map((move) => move.uuid).filter((uuid) => uuid !== vm.uuid)
   const forecast = moves.reduce((sum, move) => sum + (move.ms ?? 0), 0)
   return [others.length > 0 ? { ...command, with: others } : command, lifetimeForWork(0, forecast, moves)]
@@ -27,11 +33,13 @@ export async function moveCommand(vm, to) {
 
 /** The reservation makes the planner choose other hosts for the next VMs. @param {View} view @param {Vm} vm */
 export async function moveToBestHost(view, vm) {
-  const placed = await call('/v1/placements', { vm: vm.uuid, reserve_seconds: RESERVE_SECONDS })
+  const { parameters = null } = vm.local_disk_mib && !isShutOff(vm) ? await call(whyPath(vm)) : {}
+  const placed = await call('/v1/placements', { vm: vm.uuid, reserve_seconds: RESERVE_SECONDS, copy_storage: parameters !== null })
   if (placed.plan) throw new Error(`Plan ${placed.plan} has already chosen a host for this VM.`)
   if (placed.host === null) throw new Error(sentence(placed.message))
   try {
-    await submit(view, '/v1/migrations', ...await moveCommand(vm, placed.host))
+    if (isShutOff(vm)) await submit(view, '/v1/migrations', startCommand(vm, placed.host))
+    else await submit(view, '/v1/migrations', ...await moveCommand(vm, placed.host, parameters))
   } catch (error) {
     if (placed.reservation && !placed.renewed) await call('/v1/reservations/release', { reservation: placed.reservation }).catch(() => {}) // it then expires
     throw error

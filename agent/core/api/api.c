@@ -17,12 +17,11 @@
 #include "agent/core/api/progress.h"
 #include "agent/core/api/selection.h"
 #include "agent/core/api/timeline.h"
-#include "agent/core/api/vm_history.h"
+#include "agent/core/api/why_vm.h"
 #include "agent/core/plan/plan.h"
 #include "proto/base/texts.h"
 #include "proto/codec.h"
 
-#define LISTINGS_MAX 3        /* tasks that write responses at the same time */
 #define RESEND_MS 200         /* to the new planner, when the one asked said it is none */
 #define ELECTION_MS 5000      /* for a planner, when there is none yet */
 #define STATUS_WAIT_MS 2000   /* for the planner's part of a status; then without */
@@ -266,7 +265,7 @@ static const struct route {
     enum place place;
     api_get *get;     /* GET that cannot fail */
     api_show *show;   /* any other GET */
-    api_post *post;   /* POST that needs no signature */
+    api_post *post;   /* POST that needs no signature, or GET that waits */
     bool reads_fleet; /* a task writes the response; the handler must have no side effects */
 } routes[] = {
     // clang-format off
@@ -275,7 +274,7 @@ static const struct route {
     {"GET", "/v1/vms", BETTER, .show = api_show_vms, .reads_fleet = true},
     {"GET", "/v1/vms/*/places", .place = SHELL},
     {"GET", "/v1/vms/*/definition", PLANNER, .show = api_show_definition},
-    {"GET", "/v1/vms/*/why", PLANNER, .show = api_show_vm_history},
+    {"GET", "/v1/vms/*/why", PLANNER, .post = api_explain_vm},
     {"GET", "/v1/incidents", BETTER, .get = api_show_incidents, .reads_fleet = true},
     {"GET", "/v1/ha", PLANNER, .show = api_show_ha, .reads_fleet = true},
     {"GET", "/v1/leftovers", BETTER, .get = api_show_leftovers, .reads_fleet = true},
@@ -435,7 +434,7 @@ static bool wait_for_preview(struct api *api, struct api_context *c, const struc
 static int show_in_task(struct api *api, struct api_context *c, const struct caller *caller,
                         const struct api_request *r, const struct route *route, struct err *err)
 {
-    if (api->n_listings < LISTINGS_MAX) {
+    if (api->n_listings < API_LISTINGS_MAX) {
         api_start_listing(api, c, caller, r, route->get, route->show);
         return 0;
     }

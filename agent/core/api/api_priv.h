@@ -101,6 +101,7 @@ struct api_request {
     const char *id;                    /* the path's variable segment; "" when it has none */
     const uint8_t *body;
     size_t body_len;
+    const json_t *facts; /* what a handler has gathered for its task (listing.h), or NULL */
 };
 
 /* Answers of status 200; new references in *ret. err says why not. */
@@ -114,6 +115,8 @@ api_get api_show_maintenance, api_show_orders, api_show_freezes, api_show_holds,
     api_show_exceptions, api_show_policies, api_show_rules, api_show_tokens, api_show_roll,
     api_show_leftovers;
 api_show api_show_tags;
+/* Returns a new list of the holds and cooldowns of these VMs, which have the snapshot's format. */
+json_t *api_list_holds(const struct api_context *c, const json_t *vms);
 /* Returns 0 if the request is answered or waits. On failure, api.c responds with err. */
 typedef int api_post(struct api *api, struct api_context *c, const struct caller *caller,
                      const struct api_request *r, struct err *err);
@@ -193,7 +196,18 @@ api_post api_alerts;
 
 /* ---- api/placements.c ---- */
 
+/* A placement that another route needs for its answer. It reserves nothing. */
+struct placement_question {
+    json_t *request, *context; /* both are taken over */
+    msec deadline;             /* mono */
+    /* Is called once, with the response of POST /v1/placements or with {"error": message}. */
+    void (*done)(struct api *api, struct api_context *c, const struct caller *caller,
+                 const json_t *context, const json_t *placement);
+};
+
 api_post api_placement;
+void api_ask_placement(struct api *api, struct api_context *c, const struct caller *caller,
+                       const struct placement_question *question);
 void api_placements_tick(struct api *api, struct api_context *c);
 bool api_placements_wait(const struct api *api);
 void api_placements_free(struct api_placements *p);

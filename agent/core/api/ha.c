@@ -127,6 +127,12 @@ static json_t *vm_json(const struct api_context *c, const Skein__VmRecord *vm)
         "storage_delays", storage_delays(c, vm));
 }
 
+json_t *api_describe_vm_protection(const struct api_context *c, const char *uuid)
+{
+    const Skein__VmRecord *vm = ha_vm(state_ha(c->state), uuid);
+    return vm != NULL ? vm_json(c, vm) : NULL;
+}
+
 static json_t *vms_json(const struct api_context *c, const char *only)
 {
     const struct ha *ha = state_ha(c->state);

@@ -9,6 +9,8 @@
 api_show api_show_ha, api_show_definition;
 /* Adds "availability" to those VMs of GET /v1/vms that are down or on an unreachable host. */
 void api_mark_vms(const struct api_context *c, json_t *vms);
+/* Returns the VM's item of GET /v1/ha, or NULL if the inventory lacks the VM. */
+json_t *api_describe_vm_protection(const struct api_context *c, const char *uuid);
 /* The "consent" of GET /v1/ha; JSON null if high availability is disabled. */
 json_t *api_ha_consent_json(const struct api_context *c);
 /* What only the leader can check before it proposes the command. */

@@ -104,10 +104,8 @@ static void add_backup(const json_t *vm, json_t *list)
     }
 }
 
-/* Returns a new list of all holds and cooldowns. */
-static json_t *list_all_holds(const struct api_context *c)
+json_t *api_list_holds(const struct api_context *c, const json_t *vms)
 {
-    _cleanup_json_ json_t *vms = snapshot_vms(c->view, c->state, &c->step->now, NULL);
     _cleanup_json_ json_t *duty = leader_status(c->duty);
     _cleanup_(freep) struct backoff *failed = NULL;
     const json_t *policy = longest_cooldown(json_object_get(duty, "policies"));
@@ -148,9 +146,10 @@ static json_t *holds_json(const struct api_context *c, Skein__Hold *const *holds
 
 json_t *api_show_holds(const struct api_context *c)
 {
+    _cleanup_json_ json_t *vms = snapshot_vms(c->view, c->state, &c->step->now, NULL);
     Skein__Hold *const *holds;
     size_t n = admin_holds(state_admin(c->state), &holds);
-    return json_pack("{s:o, s:o}", "holds", holds_json(c, holds, n), "all", list_all_holds(c));
+    return json_pack("{s:o, s:o}", "holds", holds_json(c, holds, n), "all", api_list_holds(c, vms));
 }
 
 json_t *api_show_exceptions(const struct api_context *c)

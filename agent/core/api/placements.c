@@ -39,6 +39,8 @@
 struct waiting {
     struct caller caller;
     json_t *request;
+    struct placement_question question; /* if `done` is set, it gets the answer */
+    msec deadline;                      /* mono */
     bool may_reserve;
     bool refreshed; /* the snapshot was taken after the request arrived */
     struct shortlist shortlist;
@@ -184,15 +186,27 @@ static char *terms_key(const struct place_job *job)
 static void dequeue(struct api_placements *p)
 {
     json_decref(p->queue[0].request);
+    json_decref(p->queue[0].question.context);
     shortlist_done(&p->queue[0].shortlist);
     place_job_done(&p->job);
     memmove(p->queue, p->queue + 1, --p->n * sizeof *p->queue);
     p->token = 0;
 }
 
+/* Takes placement. */
+static void answer_question(struct api_placements *p, struct api_context *c, json_t *placement)
+{
+    const struct waiting *w = &p->queue[0];
+    w->question.done(p->api, c, &w->caller, w->question.context, placement);
+    json_decref(placement);
+}
+
 static void fail(struct api_placements *p, struct api_context *c, const struct err *err)
 {
-    api_answer_err(c, &p->queue[0].caller, err);
+    if (p->queue[0].question.done != NULL)
+        answer_question(p, c, json_pack("{s:o}", "error", api_text(err->msg)));
+    else
+        api_answer_err(c, &p->queue[0].caller, err);
     dequeue(p);
 }
 
@@ -285,6 +299,8 @@ static void reserve_and_answer(struct api_placements *p, struct api_context *c,
     if (seconds > 0) {
         reserve(c, job, w->request, n, answer);
         api_answer_reserved(p->api, c, &w->caller, answer);
+    } else if (w->question.done != NULL) {
+        answer_question(p, c, answer);
     } else {
         api_answer(c, &w->caller, 200, answer);
     }
@@ -450,7 +466,7 @@ static bool serve_from_model(struct api_placements *p, struct api_context *c)
     struct err err = {0};
     _cleanup_json_ json_t *reserved = NULL;
     int rc = begin_model_job(p, c, &reserved, &err);
-    if (rc == -ERR_UNAVAILABLE && c->step->now.mono < w->caller.deadline - 1000)
+    if (rc == -ERR_UNAVAILABLE && c->step->now.mono < w->deadline - 1000)
         return false;
     if (rc < 0) {
         fail(p, c, &err);
@@ -523,7 +539,7 @@ static bool serve_from_snapshot(struct api_placements *p, struct api_context *c)
     _cleanup_(place_job_done) struct place_job job = {0};
     struct err err = {0};
     int rc = fill_cache(p, c, &err);
-    if (rc == -ERR_UNAVAILABLE && c->step->now.mono < p->queue[0].caller.deadline - 1000)
+    if (rc == -ERR_UNAVAILABLE && c->step->now.mono < p->queue[0].deadline - 1000)
         return false;
     _cleanup_json_ json_t *reserved =
         reservations_list(planning_reservations(leader_get_planning(c->duty)));
@@ -586,7 +602,7 @@ void api_placements_tick(struct api *api, struct api_context *c)
         if (!api_leads(c)) {
             err_set(&err, ERR_UNAVAILABLE, "the leader changed during the placement; try again");
             fail(p, c, &err);
-        } else if (c->step->now.mono >= p->queue[0].caller.deadline) {
+        } else if (c->step->now.mono >= p->queue[0].deadline) {
             err_set(&err, ERR_TIMEOUT,
                     "the policies did not judge the placement in time; try again, or use "
                     "--ignore-policies");
@@ -648,7 +664,9 @@ void api_evaluated(struct api *api, struct api_context *c, uint64_t token,
 int api_placement(struct api *api, struct api_context *c, const struct caller *caller,
                   const struct api_request *r, struct err *err)
 {
-    struct waiting w = {.caller = *caller, .may_reserve = strcmp(r->query, API_READ_ONLY) != 0};
+    struct waiting w = {.caller = *caller,
+                        .deadline = caller->deadline,
+                        .may_reserve = strcmp(r->query, API_READ_ONLY) != 0};
     if (!api_can_take_routine_work(api, err))
         return -(int)err->code;
     if (!api_leads(c))
@@ -664,6 +682,26 @@ int api_placement(struct api *api, struct api_context *c, const struct caller *c
     ARRAY_APPEND(p->queue, p->n, p->cap, w);
     api_placements_tick(api, c);
     return 0;
+}
+
+void api_ask_placement(struct api *api, struct api_context *c, const struct caller *caller,
+                       const struct placement_question *question)
+{
+    struct api_placements *p = placements_of(api);
+    struct waiting w = {.caller = *caller,
+                        .request = question->request,
+                        .question = *question,
+                        .deadline = question->deadline};
+    /* Questions must not crowd out the placements of new VMs. */
+    if (p->n >= QUEUE_MAX / 2) {
+        _cleanup_json_ json_t *refusal = json_pack("{s:s}", "error", "too many placements wait");
+        question->done(api, c, caller, question->context, refusal);
+        json_decref(question->request);
+        json_decref(question->context);
+        return;
+    }
+    ARRAY_APPEND(p->queue, p->n, p->cap, w);
+    api_placements_tick(api, c);
 }
 
 bool api_placements_wait(const struct api *api)

@@ -54,7 +54,8 @@ static json_t *list_effects(const struct progress_names *groups)
         [STARTED] = {"starts", "starts"},
         [WOKEN] = {"wakes", "wakes"},
         [PUT_TO_SLEEP] = {"powers-off", "powers off"},
-        [WITH_DELETED_FILES] = {"deletes-files", "moves the disk files of"},
+        [WITH_DELETED_FILES] = {"deletes-files",
+                                "copies the disks, and then deletes the originals, of"},
     };
 
     json_t *list = json_array();

@@ -1,8 +1,10 @@
 #include "agent/core/api/vm_history.h"
 
+#include "agent/core/api/reasons.h"
 #include "agent/core/state/timeline.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
+#include "proto/json_write.h"
 
 /* The VM's last successful action of each kind; owned, or NULL. */
 struct history {
@@ -56,38 +58,31 @@ static void read_history(const struct state *state, const char *uuid, struct his
 }
 
 /* The message is "WHAT HOST at TIME: REASON". */
-static void add_reason(json_t *reasons, const char *code, const char *what, const char *host,
+static void add_reason(json_t *answer, const char *code, const char *what, const char *host,
                        const Skein__TimelineRecord *r)
 {
-    json_t *message = json_sprintf("%s%s at %.19sZ: %s", what, host, TIME_TEXT((msec)r->at_ms),
-                                   or_empty(r->reason));
-    json_array_append_new(reasons, json_pack("{s:s, s:o?, s:o, s:s?}", "code", code, "message",
-                                             message, "at", canon_time(r->at_ms), "plan", r->plan));
+    json_t *reason = reasons_add(answer, code, NULL, "%s%s at %.19sZ: %s", what, host,
+                                 TIME_TEXT((msec)r->at_ms), or_empty(r->reason));
+    json_object_set_new(reason, "at", canon_time(r->at_ms));
+    json_put_text(reason, "plan", r->plan);
 }
 
-int api_show_vm_history(const struct api_context *c, const struct api_request *r, json_t **ret,
-                        struct err *err)
+void vm_history_add_reasons(const struct api_context *c, const char *uuid, json_t *answer)
 {
     _cleanup_(history_done) struct history h = {0};
-    const Skein__VmDetail *vm = view_vm(c->view, r->id, NULL);
-    if (vm == NULL && ha_vm(state_ha(c->state), r->id) == NULL)
-        return err_set(err, ERR_NOT_FOUND, "there is no VM %.60s; try: skein vm list", r->id);
-    read_history(c->state, r->id, &h);
+    const Skein__VmDetail *vm = view_vm(c->view, uuid, NULL);
+    read_history(c->state, uuid, &h);
 
-    json_t *reasons = json_array();
     bool has_moved_since = is_later(h.migration, h.start);
     /* The leader requests the starts after a failure or a cluster shutdown. */
     if (h.start != NULL && text_is(h.start->person, "planner"))
-        add_reason(reasons, "restarted", "Skein restarted it on ", or_empty(h.start->host),
-                   h.start);
+        add_reason(answer, "restarted", "Skein restarted it on ", or_empty(h.start->host), h.start);
     else if (h.start != NULL && !has_moved_since)
-        add_reason(reasons, "started", "Skein started it on ", or_empty(h.start->host), h.start);
+        add_reason(answer, "started", "Skein started it on ", or_empty(h.start->host), h.start);
     if (has_moved_since)
-        add_reason(reasons, "migrated", "It moved from ",
+        add_reason(answer, "migrated", "It moved from ",
                    h.migration->host != NULL ? h.migration->host : "another host", h.migration);
     bool is_off = vm != NULL && vm->state == SKEIN__VM_STATE__VM_STOPPED;
     if (is_off && is_later(h.shutdown, h.start))
-        add_reason(reasons, "shut-down", "Skein last shut it down", "", h.shutdown);
-    *ret = json_pack("{s:o}", "reasons", reasons);
-    return 0;
+        add_reason(answer, "shut-down", "Skein last shut it down", "", h.shutdown);
 }

@@ -9,6 +9,7 @@
 #include "agent/ctl/policy/policy_values.h"
 #include "planner/core/plan/decision.h"
 #include "proto/base/format.h"
+#include "proto/base/remedy.h"
 
 #define REASONS_MAX 9   /* the output has ten lines, including the suggested command */
 #define DETAILS_MAX 3   /* maximum lines from one list, such as a plan's refusals */
@@ -46,17 +47,9 @@ void why_suggest_command(struct why *w, const char *command)
 /* Suggests the skein command that a remedy's text contains after a colon or in parentheses. */
 static void suggest_from(struct why *w, const char *remedy)
 {
-    /* In parentheses, match only these commands, as other commands may lack their arguments. */
-    static const char *const starts[] = {"(skein rule set ", "(skein config set ", "(skein vm tag ",
-                                         "run skein policy auto ", ": skein "};
-    const char *command = NULL;
-    for (size_t i = 0; command == NULL && i < ARRAY_SIZE(starts); i++)
-        command = strstr(remedy, starts[i]);
-    if (command == NULL || strstr(command, "skein why") != NULL)
-        return;
-    command = strstr(command, "skein ");
-    _cleanup_(freep) char *line = xasprintf("%.*s", (int)strcspn(command, ");,"), command);
-    why_suggest_command(w, line);
+    _cleanup_(freep) char *command = remedy_find_command(remedy);
+    if (command != NULL)
+        why_suggest_command(w, command);
 }
 
 void why_note_code(struct why *w, const char *code, const char *policy)
@@ -211,7 +204,28 @@ json_t *why_find_last_event(const struct why *w, const char *key, const char *id
     return NULL;
 }
 
-/* ---- plans, policies and rules ---- */
+/* ---- VMs, plans, policies and rules ---- */
+
+/* Displays the leader's answer. `to` is the only destination of interest, or NULL. */
+static int why_vm(struct why *w, const char *uuid, const char *to, struct err *err)
+{
+    _cleanup_json_ json_t *answer = NULL;
+    _cleanup_(buf_done) struct buf query = {0};
+    if (to != NULL) {
+        buf_adds(&query, "?to=");
+        buf_add_url_encoded(&query, to, "-._");
+    }
+    if (cli_http_get_json(w->cli, &answer, err, "/v1/vms/%s/why%s", uuid, or_empty(query.data)) < 0)
+        return -(int)err->code;
+    JSON_EACH (reason, json_at(answer, "reasons")) {
+        why_add_line(w, "%s", text_of(reason, "message"));
+        if (text_at(reason, "decision") != NULL)
+            why_note_code(w, text_at(reason, "decision"), text_at(reason, "policy"));
+    }
+    why_suggest_command(w, text_or(answer, "command", "skein status"));
+    w->destinations = json_incref(json_at(answer, "destinations"));
+    return 0;
+}
 
 static void say_results(struct why *w, const json_t *plan)
 {
@@ -412,19 +426,22 @@ static int explain(struct why *w, struct err *err)
 {
     _cleanup_(subject_ref_done) struct subject_ref subject = {0};
     const struct cli *cli = w->cli;
-    if (cli_call(cli, "/v1/policies", NULL, &w->policies, err) < 0 ||
-        cli_call(cli, "/v1/status", NULL, &w->status, err) < 0)
-        return -(int)err->code;
     int rc = subject_find(cli, cli->operands[0], &subject, err);
-    if (cli->n_operands > 1 && rc == 0 && subject.is_host)
+    if (rc == 0 && !subject.is_host)
+        return why_vm(w, subject.id, cli->n_operands > 1 ? cli->operands[1] : NULL, err);
+    struct err failure;
+    if (cli_call(cli, "/v1/policies", NULL, &w->policies, &failure) < 0 ||
+        cli_call(cli, "/v1/status", NULL, &w->status, &failure) < 0) {
+        *err = failure;
+        return -(int)err->code;
+    }
+    if (cli->n_operands > 1 && rc == 0)
         return err_set(err, ERR_INVALID, "%s is a host; name the VM first", subject.name);
     if (rc == -ERR_NOT_FOUND && cli->n_operands == 1)
         return explain_other(w, cli->operands[0], err);
     if (rc < 0)
         return rc;
-    if (subject.is_host)
-        return why_explain_host(w, subject.id, err);
-    return why_explain_vm(w, subject.id, cli->n_operands > 1 ? cli->operands[1] : NULL, err);
+    return why_explain_host(w, subject.id, err);
 }
 
 static void why_done(struct why *w)
@@ -433,6 +450,7 @@ static void why_done(struct why *w)
     json_decref(w->policies);
     json_decref(w->lines);
     json_decref(w->codes);
+    json_decref(w->destinations);
     free(w->command);
 }
 
@@ -470,7 +488,8 @@ CLI_PLAIN_COMMAND(
     if (rc < 0)
         return cli_failed(err);
     _cleanup_json_ json_t *doc =
-        json_pack("{s:O, s:O, s:s?}", "reasons", w.lines, "codes", w.codes, "command", w.command);
+        json_pack("{s:O, s:O, s:s?, s:O*}", "reasons", w.lines, "codes", w.codes, "command",
+                  w.command, "destinations", w.destinations);
     if (cli->format == CLI_JSON) {
         cli_print_json(doc);
         return 0;

@@ -14,6 +14,7 @@ struct why {
     json_t *status, *policies; /* owned: GET /v1/status and GET /v1/policies */
     json_t *lines;             /* owned */
     json_t *codes;             /* owned; [{code, policy}] behind the lines */
+    json_t *destinations;      /* owned; of a VM, or NULL */
     char *command;             /* owned; the command that is suggested to the user, or NULL */
 };
 
@@ -47,8 +48,6 @@ bool why_add_line_if_frozen_or_paused(struct why *w);
 json_t *why_find_last_event(const struct why *w, const char *key, const char *id,
                             const char *event);
 
-/* Explains the VM's placement, or why it does not move to `destination` if that is not NULL. */
-int why_explain_vm(struct why *w, const char *uuid, const char *destination, struct err *err);
 int why_explain_host(struct why *w, const char *name, struct err *err);
 
 #endif

@@ -39,9 +39,6 @@ int policy_send_automation_level_command(const struct cli *cli, const struct sig
 /* Switches the policy of the first operand to "off" or "shadow". Returns the exit status. */
 int policy_deactivate(const struct cli *cli, const struct sign_args *sign, const char *to,
                       struct err *err);
-/* Asks the active policies about the VM (format: explain_vm.h). host may be NULL. */
-int policy_explain_vm(const struct cli *cli, const char *vm, const char *host, json_t **ret,
-                      struct err *err);
 /* Prints what skein policy list says below its table about the level and updates of a policy. */
 void policy_print_automation(const json_t *policy);
 

@@ -181,16 +181,6 @@ static void print_answers(const json_t *doc)
     table_print(t, stdout);
 }
 
-int policy_explain_vm(const struct cli *cli, const char *vm, const char *host, json_t **ret,
-                      struct err *err)
-{
-    _cleanup_(words_done) struct words w = {0};
-    _cleanup_(explain_vm_done) struct explain_vm x = {
-        .run = {.task = WORKER_PLAN, .power = true}, .vm = vm, .host = host};
-    int rc = read_input(cli, &w, &x, err);
-    return rc < 0 ? rc : explain_vm_run(&x, ret, err);
-}
-
 static int explain(const struct cli *cli, struct words *w, struct explain_vm *x, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;

@@ -5,7 +5,7 @@
 # needs: simulated browser
 # duration: 90
 # timeout: 1200
-# covers: agent/console/ agent/ctl/console/ agent/core/api/command_ agent/core/api/plan_impact.c agent/core/state/policy_level.c
+# covers: agent/console/ agent/ctl/console/ agent/core/api/command_ agent/core/api/plan_impact.c agent/core/api/vm_ agent/core/api/why_vm.c agent/core/state/policy_level.c
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"
@@ -13,10 +13,12 @@ set -eu
 export WIDTH=${WIDTH:-390}
 
 jq -n '{schema: "skein.snapshot/1", taken_at: (now | todate),
-    hosts: [range(1; 5) | {name: "hv\(.)", state: "up", cpu: {cores: 16}, memory: {total_mib: 65536}, migration_mbps: 25000}],
+    hosts: [range(1; 5) | {name: "hv\(.)", state: "up", cpu: {cores: 16}, memory: {total_mib: 65536}, migration_mbps: 25000,
+        storage: [{name: "local", shared: false, free_mib: 100000, total_mib: 200000}]}],
     vms: [["db1", 1, "1"], ["db2", 2, "10"], ["web1", 2, "11"], ["web2", 3, "1"], ["pinned", 4, "2"], ["spare", 4, "2", "stopped"]]
         | to_entries | map({name: .value[0], host: "hv\(.value[1])", state: (.value[3] // "running"), persistent: true, tags: {shard: .value[2]},
-            uuid: "00000000-0000-4000-8000-00000000000\(.key)", vcpus: 1, memory_mib: 512, cpu_used_cores: 0.2})}' >"$SIM_FOLDER/fleet"
+            uuid: "00000000-0000-4000-8000-00000000000\(.key)", vcpus: 1, memory_mib: 512, cpu_used_cores: 0.2}
+            + if .value[0] == "web1" then {storage: ["local"], local_disk_mib: 256} else {} end)}' >"$SIM_FOLDER/fleet"
 chmod 644 "$SIM_FOLDER/fleet"
 check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/fleet" --voters 3 --evaluate 1 --policies thermal_relief
 echo hv1 >"$WORK/eye"
@@ -37,4 +39,4 @@ start_console admin "$PEOPLE/admin.key"
 start_console vera "$WORK"/vera/*.key
 ADMIN=$(<"$WORK/admin.address") VIEWER=$(<"$WORK/vera.address")
 export ADMIN VIEWER COLLEAGUE_KEY PEOPLE SOCKET
-check "the console does what was asked, and nothing more" page previews visits policy settings holds tags saving plan viewer users signOut
+check "the console does what was asked, and nothing more" page previews visits policy settings why localDisk holds tags saving plan viewer users signOut

@@ -1,0 +1,134 @@
+#include "agent/core/api/vm_run_reasons.h"
+
+#include "agent/core/api/ha.h"
+#include "agent/core/api/reasons.h"
+#include "proto/base/remedy.h"
+#include "proto/base/shell.h"
+#include "proto/json_read.h"
+
+#define FINDINGS_MAX 3
+
+/* ---- the desired state ---- */
+
+static void add_start(const json_t *desired, json_t *answer)
+{
+    const char *by = text_of(desired, "by");
+    if (json_path_is_true(desired, "is_due"))
+        reasons_add(answer, "starts-later", NULL,
+                    "The cause of its shutdown has ended, so Skein starts it as soon as it can.");
+    else if (json_path_equals(desired, "source", "cluster"))
+        reasons_add(answer, "starts-later", NULL,
+                    "It starts with the cluster: skein cluster start");
+    else if (json_path_equals(desired, "source", "drain"))
+        reasons_add(answer, "starts-later", NULL, "It starts when %s is in service again: %s", by,
+                    SHELL("skein restore %s", by));
+    else if (text_at(desired, "starts_at") != NULL)
+        reasons_add(answer, "starts-later", NULL, "Policy %s starts it at %.19sZ.", by,
+                    text_at(desired, "starts_at"));
+    else
+        reasons_add(answer, "starts-later", NULL,
+                    "It starts when policy %s asks for that, or is switched off.", by);
+}
+
+static void add_stop(const json_t *desired, json_t *answer)
+{
+    const char *user = "a user";
+    if (json_path_equals(desired, "source", "user"))
+        user = text_or(desired, "by", user);
+    if (text_at(desired, "runs_until") != NULL) {
+        reasons_add(answer, "keeps-running", NULL,
+                    "No policy stops it before %.19sZ, because %s has started it for that time.",
+                    text_at(desired, "runs_until"), user);
+        return;
+    }
+    JSON_EACH (policy, json_at(desired, "overrides"))
+        reasons_add(answer, "keeps-running", NULL,
+                    "Policy %s lets it run until its next stop, because %s has started it.",
+                    json_string_value(policy), user);
+    if (text_at(desired, "stops_at") != NULL)
+        reasons_add(answer, "stops-later", NULL, "Its next stop is at %.19sZ.",
+                    text_at(desired, "stops_at"));
+}
+
+void vm_reasons_add_desired_state(const json_t *vm, json_t *answer)
+{
+    const json_t *desired = json_at(vm, "desired");
+    if (json_path_is_true(desired, "awaits_host"))
+        reasons_add(answer, "starts-later", NULL,
+                    "It was running when %s failed, and starts when that host is in service again.",
+                    text_of(vm, "host"));
+    else if (json_path_equals(desired, "state", "running"))
+        add_stop(desired, answer);
+    else if (json_path_equals(desired, "state", "off-until"))
+        add_start(desired, answer);
+    else if (json_path_equals(desired, "state", "off"))
+        reasons_add(answer, "stays-off", NULL, "It stays off until a user starts it.");
+}
+
+/* ---- outages ---- */
+
+static void add_findings(const json_t *status, const char *about, json_t *answer)
+{
+    size_t n = 0;
+    JSON_EACH (finding, json_at(status, "health")) {
+        if (!json_path_equals(finding, "about", about) || n++ >= FINDINGS_MAX)
+            continue;
+        _cleanup_(freep) char *command = remedy_find_command(text_of(finding, "remedy"));
+        reasons_add(answer, "finding", command, "%s: %s", text_of(finding, "severity"),
+                    text_of(finding, "message"));
+    }
+}
+
+/* Returns the command of the next step for a failed host (next_steps.h), or NULL. */
+static const char *find_next_command(const json_t *status, const char *host)
+{
+    JSON_EACH (finding, json_at(status, "health")) {
+        if (json_at(finding, "next_step") == NULL ||
+            json_path_equals(finding, "code", "SKEIN_RULE_VIOLATED"))
+            continue;
+        if (json_path_equals(finding, "about", host) ||
+            json_list_contains(json_at(finding, "hosts"), host))
+            return text_at(finding, "next_step.command");
+    }
+    return NULL;
+}
+
+/* The VM is not protected, and its host reports it as shut off. */
+static void add_down_on_own_host(const struct vm_question *q, json_t *answer)
+{
+    const char *name = text_of(answer, "vm");
+    const char *argument = shell_choose_vm_name_or_uuid(name, text_of(answer, "uuid"));
+    if (json_path_is_true(q->vm, "desired.awaits_host"))
+        vm_reasons_add_desired_state(q->vm, answer);
+    else
+        reasons_add(answer, "unprotected", SHELL("skein vm start %s", argument),
+                    "It should run, but has stopped without a shutdown. High availability does "
+                    "not protect it, so nothing restarts it.");
+    reasons_suggest(answer, SHELL("skein vm start %s", argument));
+    add_findings(q->status, name, answer);
+    reasons_add(answer, "advice", NULL, "To leave it off, run: %s",
+                SHELL("skein ha acknowledge %s", argument));
+}
+
+void vm_reasons_add_outage(const struct api_context *c, const struct vm_question *q, json_t *answer)
+{
+    const char *host = text_of(q->vm, "host");
+    _cleanup_json_ json_t *record = api_describe_vm_protection(c, text_of(q->vm, "uuid"));
+    const char *obstacle = text_at(record, "obstacle.reason");
+    if (obstacle != NULL && json_path_equals(q->vm, "state", "stopped")) {
+        add_down_on_own_host(q, answer);
+        return;
+    }
+    if (text_at(record, "waiting") != NULL)
+        reasons_add(answer, "restart-waits", NULL, "Its restart waits: %s",
+                    text_at(record, "waiting"));
+    else if (obstacle != NULL)
+        reasons_add(answer, "unprotected", NULL,
+                    "High availability does not restart it, because %s.", obstacle);
+    if (json_path_equals(record, "obstacle.code", "LOCAL_DISK"))
+        reasons_add(answer, "local-disk", SHELL("skein why %s", host),
+                    "Its disks are only on %s, so it can run again only there.", host);
+    reasons_suggest(answer, find_next_command(q->status, host));
+    add_findings(q->status, host, answer);
+    reasons_suggest(answer, "skein ha status");
+}
