@@ -94,6 +94,7 @@ int plan_series_wait(struct plan_series *series, struct progress_watch *watch,
     series->ids = json_array();
     loop.arg = series;
     loop.notices = watch->to;
+    loop.is_prompt = true;
     return wait_run(&loop, look, err);
 }
 
