@@ -1,6 +1,7 @@
 #include "agent/ctl/common/cli.h"
 
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
 #include "planner/worker/api/zone.h"
 #include "proto/base/hash.h"
@@ -36,7 +37,8 @@ int cli_plan_id(const struct cli *cli, const char *id)
 
 int cli_failed(const struct err *err)
 {
-    _cleanup_(freep) char *message = text_escape(err->msg); /* an agent's words */
+    _cleanup_(freep) char *local = local_time_convert(err->msg);
+    _cleanup_(freep) char *message = text_escape(local); /* an agent's words */
     fflush(stdout);
     fprintf(stderr, "error: %s: %s\n", err_name(err->code), message);
     return err->code == ERR_UNSUPPORTED ? 3 : 1;

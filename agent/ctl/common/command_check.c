@@ -2,6 +2,7 @@
 
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/setting_values.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
@@ -79,7 +80,8 @@ static bool print_warnings(const json_t *warnings)
         if (json_object_get(printed, message) != NULL)
             continue;
         json_put_flag(printed, message, true);
-        fprintf(stderr, "warning: %s%s%s\n", message, remedy != NULL ? "; " : "", or_empty(remedy));
+        _cleanup_(freep) char *local = local_time_convert(message);
+        fprintf(stderr, "warning: %s%s%s\n", local, remedy != NULL ? "; " : "", or_empty(remedy));
         has_news = true;
     }
     return has_news;

@@ -1,6 +1,7 @@
 #include "agent/ctl/common/finding.h"
 
 #include "agent/ctl/common/fetch.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
@@ -26,9 +27,9 @@ void finding_warn_of_freeze(const json_t *status)
                   stderr);
         else
             fprintf(stderr,
-                    "warning: no plan starts before %.19sZ, because %s has frozen the cluster; to "
+                    "warning: no plan starts before %s, because %s has frozen the cluster; to "
                     "end the freeze, run: skein unfreeze\n",
-                    text_of(freeze, "until"), text_of(freeze, "person"));
+                    LOCAL_TIMESTAMP(time_at(freeze, "until")), text_of(freeze, "person"));
 }
 
 void finding_warn_if_freeze_blocks_ha(const struct cli *cli)

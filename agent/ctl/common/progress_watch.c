@@ -1,5 +1,6 @@
 #include "agent/ctl/common/progress_watch.h"
 
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
@@ -39,8 +40,8 @@ bool progress_is_planned(const json_t *progress)
 static char *join_message_and_remedy(const json_t *object)
 {
     const char *remedy = text_at(object, "remedy");
-    return xasprintf("%s%s%s", text_of(object, "message"), remedy != NULL ? "; " : "",
-                     or_empty(remedy));
+    _cleanup_(freep) char *message = local_time_convert(text_of(object, "message"));
+    return xasprintf("%s%s%s", message, remedy != NULL ? "; " : "", or_empty(remedy));
 }
 
 char *progress_describe(const json_t *progress)

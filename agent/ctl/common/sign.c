@@ -9,6 +9,7 @@
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/unlocked_key.h"
 #include "agent/ctl/common/wait_loop.h"
+#include "agent/ctl/show/local_time.h"
 #include "proto/base/shell.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
@@ -237,9 +238,9 @@ void sign_print_lifetime(FILE *to, const struct signer *signer, msec needed, mse
 {
     msec lifetime = sign_get_lifetime(signer, needed);
     bool is_hours = lifetime % LIFETIME_HOUR_MS == 0;
-    fprintf(to, "Your approval is valid for %lld %s, until %.19sZ.\n",
+    fprintf(to, "Your approval is valid for %lld %s, until %s.\n",
             (long long)(lifetime / (is_hours ? LIFETIME_HOUR_MS : 1000)), is_hours ? "h" : "s",
-            TIME_TEXT(args_now() + lifetime));
+            LOCAL_TIMESTAMP(args_now() + lifetime));
     fflush(to);
     if (lifetime > forecast)
         return;

@@ -47,6 +47,10 @@ char *storage_format_config_command(json_t *values)
 
 void storage_warn_of_host_tools(void)
 {
+    static bool has_warned; /* skein setup and skein config apply allow copies in several steps */
+    if (has_warned)
+        return;
+    has_warned = true;
     fflush(stdout);
     fputs("warning: a copied disk is removed from its old path, and the old host keeps at most a "
           "private copy (see skein copies). If Puppet or another tool there "

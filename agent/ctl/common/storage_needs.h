@@ -24,7 +24,8 @@ json_t *storage_propose_settings(const struct storage_needs *needs);
 /* Returns the "skein config set" command for the values, or NULL if none. The caller frees it. */
 char *storage_format_config_command(json_t *values);
 
-/* Warns that a tool on the source host can create a VM again once its disk has moved. */
+/* Warns that a tool on the source host can create a VM again once its disk has moved. This belongs
+ * to the commands that allow copies, and not to each copy. */
 void storage_warn_of_host_tools(void);
 /* Does so if these settings or VM tags allow disk copies. `values` may be NULL. */
 void storage_warn_if_copies_are_allowed(const json_t *values);

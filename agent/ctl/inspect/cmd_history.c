@@ -6,25 +6,16 @@
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/inspect/measurements.h"
 #include "agent/ctl/plan/plan_view.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/table.h"
 #include "proto/canon.h"
 
 #define LIMIT_DEFAULT 50
 #define LIMIT_MAX 100000
 
-/* The time in this machine's zone, in RFC 3339 format. */
 static char *time_cell(const json_t *record)
 {
-    const time_t seconds = (time_t)(time_at(record, "at") / 1000);
-    struct tm local;
-    char text[sizeof "2026-12-01T09:12:40"];
-    if (localtime_r(&seconds, &local) == NULL || strftime(text, sizeof text, "%FT%T", &local) == 0)
-        return xstrdup("?");
-    long minutes = labs(local.tm_gmtoff) / 60;
-    if (minutes == 0)
-        return xasprintf("%sZ", text);
-    return xasprintf("%s%c%02ld:%02ld", text, local.tm_gmtoff < 0 ? '-' : '+', minutes / 60,
-                     minutes % 60);
+    return xstrdup(LOCAL_TIMESTAMP(time_at(record, "at")));
 }
 
 static char *host_cell(const json_t *record)

@@ -7,6 +7,7 @@
 #include "agent/ctl/inspect/why.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/policy/policy_values.h"
+#include "agent/ctl/show/local_time.h"
 #include "planner/core/plan/decision.h"
 #include "proto/base/format.h"
 #include "proto/base/remedy.h"
@@ -495,8 +496,10 @@ CLI_PLAIN_COMMAND(
         return 0;
     }
     text_tidy_json(&doc);
-    for (size_t i = 0; i < json_array_size(w.lines); i++)
-        puts(json_string_value(json_array_get(json_at(doc, "reasons"), i)));
+    JSON_EACH (reason, json_at(doc, "reasons")) {
+        _cleanup_(freep) char *line = local_time_convert(json_string_value(reason));
+        puts(line);
+    }
     printf("try: %s\n", text_or(doc, "command", "skein status"));
     return 0;
 }

@@ -1,6 +1,7 @@
 #include "agent/ctl/inspect/health_view.h"
 
 #include "agent/ctl/inspect/measurements.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 #include "proto/finding.h"
@@ -59,7 +60,8 @@ static void print_finding(FILE *to, const json_t *finding, bool is_brief)
             text_or(finding, "code", "?"));
     if (!is_brief && about[0] != '\0')
         fprintf(to, " (%s)", about);
-    fprintf(to, ": %s\n", text_or(finding, "message", "?"));
+    _cleanup_(freep) char *message = local_time_convert(text_or(finding, "message", "?"));
+    fprintf(to, ": %s\n", message);
     print_acknowledgement(to, indent, finding);
     if (remedy != NULL && (!is_brief || has_pressing_remedy(finding)))
         fprintf(to, "%s" DETAIL_INDENT "to fix it: %s\n", indent, remedy);

@@ -6,6 +6,7 @@
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/orders/ha.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/constraints/sleeping_reserve.h"
@@ -46,8 +47,8 @@ static void print_consent(const json_t *ha)
     printf("High availability is enabled for %s",
            json_array_size(tags) > 0 ? "VMs tagged " : "all VMs");
     print_names(tags);
-    printf(" (by %s at %.19sZ).\n", text_or(ha, "consent.person", "?"),
-           text_or(ha, "consent.at", "?"));
+    printf(" (by %s at %s).\n", text_or(ha, "consent.person", "?"),
+           LOCAL_TIMESTAMP(time_at(ha, "consent.at")));
     _cleanup_(freep) char *options = ha_options_text(json_at(ha, "consent"));
     printf("Options: %s\n", options);
     if (text_at(ha, "consent.problem") == NULL)

@@ -8,7 +8,6 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/preview.h"
-#include "agent/ctl/common/storage_needs.h"
 #include "agent/ctl/common/vm_connections.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/vm_holds.h"
@@ -17,6 +16,7 @@
 #include "agent/ctl/plan/reservations.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/plan/wait.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/migration.h"
 #include "proto/base/names.h"
@@ -166,9 +166,9 @@ static void warn_of_holds(const struct cli *cli, const json_t *vm)
     _cleanup_json_ json_t *rows = vm_holds_filter_by_uuid(holds, text_of(vm, "uuid"));
     JSON_EACH (row, rows)
         if (json_path_equals(row, "source", "user") || json_path_equals(row, "source", "metadata"))
-            fprintf(
-                stderr, "warning: %s is held by %s until %.19sZ; your request overrides the hold\n",
-                text_of(row, "vm"), text_or(row, "person", "its metadata"), text_of(row, "until"));
+            fprintf(stderr, "warning: %s is held by %s until %s; your request overrides the hold\n",
+                    text_of(row, "vm"), text_or(row, "person", "its metadata"),
+                    LOCAL_TIMESTAMP(time_at(row, "until")));
 }
 
 /* The planner cannot change signed settings, so the connections are chosen before the signature. */
@@ -238,8 +238,6 @@ static int request(const struct cli *cli, const struct sign_args *args,
     if (has_settings)
         json_object_set_new(command, "parameters", make_safe_parameters(choice, vm));
     rc = post_request(cli, *signer, vm, command, ret, err);
-    if (rc == 0 && choice->storage != MIGRATE_STORAGE_NONE)
-        storage_warn_of_host_tools();
     if (rc < 0 && rc != -ERR_TIMEOUT && chosen != NULL) { /* after a timeout, a plan may follow */
         _cleanup_json_ json_t *released = NULL;
         reservations_ask_release(cli, text_or(vm, "uuid", ""), &released, &(struct err){0});

@@ -5,7 +5,6 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/preview.h"
-#include "agent/ctl/common/storage_needs.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
@@ -121,8 +120,6 @@ static int post_request(const struct cli *cli, const struct signer *signer, cons
     bool copies = count_copies(preview, &disk_mib) > 0;
     json_t *command =
         json_pack("{s:s, s:o, s:b}", "type", "spread", "moves", moves, "copy_storage", copies);
-    if (copies)
-        storage_warn_of_host_tools();
     return sign_post_for(cli, signer, lifetime_for_work(0, ms, mib), command, "/v1/migrations", ret,
                          err);
 }

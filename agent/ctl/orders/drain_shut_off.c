@@ -1,7 +1,6 @@
 #include "agent/ctl/orders/drain_shut_off.h"
 
 #include "agent/ctl/common/lifetime.h"
-#include "agent/ctl/common/storage_needs.h"
 #include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
@@ -46,7 +45,7 @@ static bool is_copied(const json_t *vm)
 void shut_off_print(FILE *to, const json_t *list)
 {
     _cleanup_json_ json_t *shown = text_sanitize_json_copy(list);
-    size_t n = json_array_size(shown), unplanned = 0, copied = 0;
+    size_t n = json_array_size(shown), unplanned = 0;
     if (n == 0)
         return;
     fprintf(to, "%zu VM%s shut off:\n", n, n == 1 ? " is" : "s are");
@@ -58,7 +57,6 @@ void shut_off_print(FILE *to, const json_t *list)
             if (is_copied(o))
                 fprintf(to, ", which copies %s of files and then deletes its disks on %s",
                         MIB_TEXT(number_at(o, "copy_mib")), host);
-            copied += is_copied(o);
             fputc('\n', to);
             continue;
         }
@@ -73,8 +71,6 @@ void shut_off_print(FILE *to, const json_t *list)
               "HOST\n",
               to);
     fflush(to);
-    if (copied > 0)
-        storage_warn_of_host_tools();
 }
 
 /* ---- moving them ---- */
@@ -107,6 +103,7 @@ static int request_one(const struct self_approval *approval, const json_t *vm, m
 {
     struct offline_request r = {.approval = approval, .vm = vm, .lifetime = lifetime, .ret = ret};
     struct wait_loop loop = {.arg = &r,
+                             .is_prompt = true,
                              .outage = wait_time_left(give_up_at),
                              .retried = WAIT_CODE(ERR_NOT_FOUND) | WAIT_CODE(ERR_UNAVAILABLE)};
     return wait_run(&loop, post_request, err);

@@ -3,6 +3,7 @@
 #include "agent/ctl/common/progress_watch.h"
 #include "agent/ctl/orders/roll.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -131,8 +132,8 @@ void roll_print(FILE *to, const json_t *roll)
     print_head(to, roll);
     fprintf(to, "program %s, signed by %s until %s%s%s; %lld moves so far\n",
             text_or(roll, "program", "?"), text_or(roll, "person", "?"),
-            text_or(roll, "expires_at", "?"), windows[0] != '\0' ? ", within " : "", windows,
-            (long long)number_at(roll, "moves"));
+            LOCAL_TIMESTAMP(time_at(roll, "expires_at")), windows[0] != '\0' ? ", within " : "",
+            windows, (long long)number_at(roll, "moves"));
     table_print_all(to, host_columns, ARRAY_SIZE(host_columns), json_at(roll, "hosts"), false);
     if (json_path_equals(roll, "state", "stopped"))
         print_ways_to_continue(to, roll);
@@ -216,6 +217,7 @@ int roll_follow(const struct cli *cli, msec limit, struct err *err)
         .progress = {.cli = cli, .to = cli->format == CLI_JSON ? stderr : stdout}};
     struct wait_loop loop = {.arg = &w,
                              .limit = limit,
+                             .is_prompt = true,
                              .outage = SILENT_MAX_MS,
                              .notices = w.progress.to,
                              .continuation =

@@ -3,6 +3,7 @@
 #include "agent/ctl/plan/action_settings.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/plan/later_plans.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/rounding.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
@@ -440,7 +441,8 @@ static void view_approvals(const struct view *v)
              !ends_with(gate, " approvals")) /* the count is shown above */
         fprintf(to, "waiting: %s\n", gate);
     if (text_at(doc, "gate.delay.until") != NULL)
-        fprintf(to, "cannot start before %.19sZ, because %s\n", text_at(doc, "gate.delay.until"),
+        fprintf(to, "cannot start before %s, because %s\n",
+                LOCAL_TIMESTAMP(time_at(doc, "gate.delay.until")),
                 text_of(doc, "gate.delay.reason"));
 }
 

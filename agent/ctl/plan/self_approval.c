@@ -9,6 +9,7 @@
 #include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/plan/later_plans.h"
 #include "agent/ctl/plan/plan_view.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/plan/plan_doc.h"
 #include "proto/base/shell.h"
@@ -89,10 +90,10 @@ msec plan_announce_approval(FILE *to, const json_t *doc, const struct signer *si
         if (text_at(vote, "expires_at") != NULL &&
             time_at(vote, "expires_at") <= sat_add(now, forecast))
             fprintf(stderr,
-                    "warning: the signature of %s expires at %.19sZ, before the plan can end; %s "
+                    "warning: the signature of %s expires at %s, before the plan can end; %s "
                     "must sign a new plan with --lifetime %lldh\n",
-                    text_of(vote, "person"), text_of(vote, "expires_at"), text_of(vote, "person"),
-                    (long long)(needed / LIFETIME_HOUR_MS));
+                    text_of(vote, "person"), LOCAL_TIMESTAMP(time_at(vote, "expires_at")),
+                    text_of(vote, "person"), (long long)(needed / LIFETIME_HOUR_MS));
     msec lifetime = sign_get_lifetime(signer, needed);
     if (lifetime != *announced || lifetime <= forecast)
         sign_print_lifetime(to, signer, needed, forecast);

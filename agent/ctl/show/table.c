@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <unistd.h>
 
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/clock.h"
 #include "proto/base/texts.h"
@@ -73,8 +74,9 @@ void table_set(struct table *t, size_t column, const char *text)
     long at = shown(t, column);
     if (at < 0)
         return;
-    scols_line_set_data(t->line, (size_t)at, text);
-    t->widths[column] = MAX(t->widths[column], text_width(text));
+    _cleanup_(freep) char *local = text != NULL ? local_time_convert(text) : NULL;
+    scols_line_set_data(t->line, (size_t)at, local);
+    t->widths[column] = MAX(t->widths[column], text_width(local));
     if (text_width(text) > 0 && strcmp(text, "-") != 0)
         t->has_value[column] = true;
 }

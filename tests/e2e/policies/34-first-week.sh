@@ -155,14 +155,14 @@ check "a backup replaces an earlier one" eval 'admin cluster backup "$SIM_FOLDER
 
 # ---- local disks
 check "why offers the storage tag" why "no drain or policy moves it" "skein vm tag files storage.local=drain" files
-check "which is set" admin vm tag files storage.local=drain
+check "which is set, with a warning about other tools" prints "creates the moved VM again" admin vm tag files storage.local=drain
 check "and lets only drains move the VM" wait_until 10 why "only a drain" "skein vm tag files storage.local=always" files
 check "a migration names the option" prints "skein migrate --copy-storage files" exits 1 admin vm migrate files
 for way in "" "hv1" "hv1 --mode offline"; do
     # shellcheck disable=SC2086
     check "also for a shut-off VM ($way)" prints "skein migrate --copy-storage archive" exits 1 admin migrate archive $way
 done
-check "which then moves offline" prints "creates the moved VM again" admin migrate --copy-storage archive
+check "which then moves offline, without that warning" omits "creates the moved VM again" admin migrate --copy-storage archive
 check "after its approval" approve user
 
 # ---- a plan that cannot start yet
