@@ -262,6 +262,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/storage/disk.c
     agent/io/libvirt/storage/disks_copy.c
     agent/io/libvirt/storage/disks_describe.c
+    agent/io/libvirt/storage/disks_prepare.c
     agent/io/libvirt/storage/disks_proof.c
     agent/io/libvirt/storage/disks_send.c
     agent/io/libvirt/storage/kept_disks.c

@@ -32,10 +32,6 @@ int disks_verify_mounts(const Skein__VmDetail *vm, struct err *err);
 
 /* ---- disks_copy.c ---- */
 
-/* Call this after libvirt failed to create an image. Returns true if QEMU's benchmark of the LUKS
- * key derivation was too short for the kernel's CPU accounting, which a retry can cure. */
-bool disks_retry_creation(unsigned *attempts);
-
 /* Source: checks the mounts, and that the copies lose nothing. */
 int disks_precheck(struct subject *s, const struct hv_move *move, struct err *err);
 /* Source: adds the same checks to the doctor's findings. */
@@ -56,16 +52,23 @@ int disks_left(virConnectPtr conn, const struct hv_move *move, struct err *err);
  */
 void disks_close_records(const char *uuid);
 
-/* Destination: checks the paths of the copied disks, and creates thin, and if necessary encrypted,
- * images there. libvirt would write into any existing file, or allocate a new one in full. */
-int disks_prepare(virConnectPtr conn, const struct host_pools *pools,
-                  const Skein__HostCapability *cap, const Skein__VmDetail *vm,
-                  const struct hv_move *move, struct err *err);
 /* Destination: writes the files of a shut-off VM that are arriving or have just arrived to disk,
  * which libvirt does not do. This also shows that their source is still at work. */
 int disks_sync_incoming_files(const char *uuid, struct err *err);
 /* Destination: the VM has stayed on its source, so the files created for it are obsolete. */
 int disks_discard(virConnectPtr conn, const char *uuid, struct err *err);
+
+/* ---- disks_prepare.c ---- */
+
+/* Call this after libvirt failed to create an image. Returns true if QEMU's benchmark of the LUKS
+ * key derivation was too short for the kernel's CPU accounting, which a retry can cure. */
+bool disks_retry_creation(unsigned *attempts);
+
+/* Destination: checks the paths of the copied disks, and creates thin, and if necessary encrypted,
+ * images there. libvirt would write into any existing file, or allocate a new one in full. */
+int disks_prepare(virConnectPtr conn, const struct host_pools *pools,
+                  const Skein__HostCapability *cap, const Skein__VmDetail *vm,
+                  const struct hv_move *move, struct err *err);
 
 /* ---- leftovers.c ---- */
 
