@@ -99,6 +99,7 @@ take_sources(skein_hostd_shared skein_agent_core
     agent/core/storage/disk_check_source.c
     agent/core/storage/disk_check_target.c
     agent/core/storage/disk_copy.c
+    agent/core/storage/pool_usage.c
     agent/core/storage/verbatim.c
 )
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/storage/disk_check_priv.h"
+#include "agent/core/storage/pool_usage.h"
 #include "agent/core/storage/verbatim.h"
 #include "planner/core/model/pool_fault.h"
 #include "planner/core/model/storage_rule.h"
@@ -106,9 +107,21 @@ static int check_reported(const struct disk_move *move, const Skein__DiskImage *
     return disk_check_target(move, disk, &target, &preparation, err);
 }
 
+/* A move out of an even fuller pool makes a pause less likely, so it keeps less free. */
+static int64_t get_space_to_keep_mib(const Skein__HostCapability *host,
+                                     const Skein__DiskImage *disk, const Skein__Pool *pool,
+                                     int64_t growth_mib)
+{
+    const Skein__Pool *source = pool_usage_find_pool(host, disk);
+    int64_t total_mib = sat_signed(pool->total_mib);
+    if (source != NULL && source->has_free_mib)
+        growth_mib = MIN(growth_mib, sat_signed(source->free_mib));
+    return storage_headroom_mib(total_mib, growth_mib);
+}
+
 /* The planner checks the space for a copy to another host. */
 static int check_pool_move(const struct disk_move *move, const Skein__HostCapability *host,
-                           struct err *err)
+                           Skein__VmDetail *const *vms, size_t n_vms, struct err *err)
 {
     const Skein__DiskImage *disk = NULL;
     for (size_t i = 0; i < move->vm->n_disks; i++)
@@ -129,13 +142,15 @@ static int check_pool_move(const struct disk_move *move, const Skein__HostCapabi
         if (disk_check_thin(move, disk, needed,
                             "the pool's file system may not support hole punching", err) < 0)
             return -(int)err->code;
-        int64_t total = sat_signed(pool->total_mib);
-        if (pool->has_free_mib &&
-            storage_usable_mib(sat_signed(pool->free_mib), total) < sat_signed(needed))
+        struct pool_usage after = {
+            .growth_mib = sat_signed(disk_full_mib(disk) - MIN(needed, disk_full_mib(disk)))};
+        pool_usage_add_vms(&after, host, pool, vms, n_vms);
+        int64_t kept = get_space_to_keep_mib(host, disk, pool, after.growth_mib);
+        if (pool->has_free_mib && sat_signed(pool->free_mib) < sat_add(sat_signed(needed), kept))
             return disk_refuse(err, FIT_STORAGE_SPACE, move, disk,
                                "the copy needs %" PRIu64 " MiB, but pool %s has %" PRIu64
                                " MiB free, of which %" PRId64 " MiB must stay free",
-                               needed, pool->name, pool->free_mib, storage_reserve_mib(total));
+                               needed, pool->name, pool->free_mib, kept);
     }
     _cleanup_(freep) char *hung = xasprintf("hung:%s", move->how->pool);
     if (texts_contain_n(host->offers, host->n_offers, hung))
@@ -152,7 +167,7 @@ int disk_check_move(const struct disk_move *move, const Skein__HostCapability *t
     if (to == NULL || move->vm->n_disks == 0) /* older agents and the simulator list no disks */
         return 0;
     if (move->how->mode == MIGRATE_STORAGE)
-        return check_pool_move(move, to, err);
+        return check_pool_move(move, to, vms, n_vms, err);
     for (size_t i = 0; verbatim_image_at(move->vm, i) != NULL; i++) {
         const Skein__DiskImage *disk = verbatim_image_at(move->vm, i);
         if (check_reported_files(move, disk, to, vms, n_vms, err) < 0 ||

@@ -5,9 +5,6 @@
 #include "proto/base/texts.h"
 #include "proto/base/units.h"
 
-/* The warning begins at 15 % or 150 GiB, which leaves a copy room to move a disk first. */
-#define RESERVES_OF_WARNING 3
-
 bool pool_usage_counts(const Skein__DiskImage *disk)
 {
     return !disk->read_only && disk->has_capacity_bytes;
@@ -65,7 +62,7 @@ bool pool_usage_is_short(const Skein__Pool *pool)
     if (!pool->has_free_mib || !pool->has_total_mib)
         return false;
     return sat_signed(pool->free_mib) <
-           RESERVES_OF_WARNING * storage_reserve_mib(sat_signed(pool->total_mib));
+           storage_headroom_mib(sat_signed(pool->total_mib), INT64_MAX);
 }
 
 enum pool_fill pool_usage_judge(const Skein__Pool *pool, const struct pool_usage *usage)

@@ -194,7 +194,8 @@ static bool review_pool(struct review *r, const struct model_file *file)
     return true;
 }
 
-/* Overcommitted pools are common, so they must not stop balancing or consolidation. */
+/* Overcommitted pools are common, so balancing and consolidation only keep a headroom
+ * (lower_pools.h). */
 static void review_growth(struct review *r)
 {
     for (int i = 0; i < r->vm->n_files && r->must_leave; i++)

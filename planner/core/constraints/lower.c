@@ -206,7 +206,7 @@ static int64_t free_disk(const struct lower *l, const struct model_host *h)
     for (int k = 0; k < l->n_disk_kinds; k++) {
         const struct model_storage *s = fit_copy_target(l->m, &l->m->vms[l->disk_kinds[k]], h);
         if (s != NULL)
-            least = MIN(least, fit_pool_usable_mib(s));
+            least = MIN(least, lower_get_usable_space_mib(l, s, LOWER_DISK));
     }
     return least == INT64_MAX ? 0 : least;
 }

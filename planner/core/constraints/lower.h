@@ -28,6 +28,7 @@ enum lower_resource {
 
 struct lower_pool {
     const char *directory, *name; /* the pool's directory and name on the source; may be NULL */
+    int64_t growth_mib;           /* of the thin disks that can come together in such a pool */
 };
 
 struct lower {
@@ -41,7 +42,7 @@ struct lower {
     bool has_drawbacks; /* false: drawbacks_rank() is 0 for all pairs */
 
     int64_t page_kib[INSTANCE_RESOURCES_MAX]; /* [resource] size, 0 where it is no page pool */
-    /* [resource] Only the entries from first_pool up to first_limit are set. */
+    /* [resource] Set from first_pool up to first_limit; LOWER_DISK has only growth_mib. */
     struct lower_pool pools[INSTANCE_RESOURCES_MAX];
     int first_pool;
     int arrival_resource;      /* see add_arrival_resource(); -1: none */

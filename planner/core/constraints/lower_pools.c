@@ -1,6 +1,8 @@
 #include "planner/core/constraints/lower_pools.h"
 
 #include "planner/core/constraints/fit_files.h"
+#include "planner/core/model/storage_rule.h"
+#include "proto/base/units.h"
 #include "proto/base/util.h"
 
 static const char *pool_name(const struct lower *l, const struct model_vm *vm,
@@ -24,7 +26,7 @@ static int find_resource(const struct lower *l, const struct model_vm *vm,
     return -1;
 }
 
-void lower_add_storage_pool_resources(struct lower *l)
+static void add_pools(struct lower *l)
 {
     int end = l->first_pool = l->in.n_resources;
     if (l->m->n_links > 0) /* no pool resources: a site link may map one pool to another */
@@ -38,11 +40,47 @@ void lower_add_storage_pool_resources(struct lower *l)
                 continue;
             if (end + l->p->n_limits >= INSTANCE_RESOURCES_MAX)
                 return;
-            l->pools[end++] = (struct lower_pool){file->directory, pool_name(l, vm, file)};
+            l->pools[end++] =
+                (struct lower_pool){.directory = file->directory, .name = pool_name(l, vm, file)};
         }
     }
     if (end - l->first_pool > 1)
         l->in.n_resources = end;
+}
+
+/* A plan can bring any disks together, so the growth of all hosts' disks counts for each pool. */
+static void add_growth(struct lower *l, const struct model_vm *vm)
+{
+    for (const struct model_file *file = vm->files; file < vm->files + vm->n_files; file++) {
+        if (file->growth_mib <= 0)
+            continue;
+        int r = find_resource(l, vm, file, l->in.n_resources);
+        struct lower_pool *pool = &l->pools[r >= 0 ? r : LOWER_DISK];
+        pool->growth_mib = sat_add(pool->growth_mib, file->growth_mib);
+    }
+}
+
+/* Relief ends a shortage that exists now, so it may use the space that guests may need later. */
+static bool keeps_headroom(const struct lower *l)
+{
+    return l->m->is_automatic && l->p->mode != PLANNER_RELIEVE && l->p->mode != PLANNER_RESTART;
+}
+
+void lower_add_storage_pool_resources(struct lower *l)
+{
+    add_pools(l);
+    if (l->n_disk_kinds == 0 || !keeps_headroom(l))
+        return;
+    for (const struct model_vm *vm = l->m->vms; vm < l->m->vms + l->m->n_vms; vm++)
+        if (vm->host != MODEL_NONE)
+            add_growth(l, vm);
+}
+
+int64_t lower_get_usable_space_mib(const struct lower *l, const struct model_storage *pool,
+                                   int resource)
+{
+    int64_t headroom_mib = storage_headroom_mib(pool->total_mib, l->pools[resource].growth_mib);
+    return pool->free_mib > headroom_mib ? pool->free_mib - headroom_mib : 0;
 }
 
 void lower_set_vm_storage_pool_demand(const struct lower *l, const struct model_vm *vm,
@@ -76,5 +114,5 @@ int64_t lower_get_storage_pool_free_mib(const struct lower *l, const struct mode
     }
     if (least == NULL)
         least = other;
-    return least != NULL ? fit_pool_usable_mib(least) : 0;
+    return least != NULL ? lower_get_usable_space_mib(l, least, resource) : 0;
 }

@@ -10,6 +10,10 @@
 
 /* Adds a resource for each pool, from index l->first_pool. l->disk_kinds must be filled first. */
 void lower_add_storage_pool_resources(struct lower *l);
+/* Returns the space that the plan may take from a pool of this resource. Plans that only optimise
+ * leave headroom for thin disks, and all others leave the reserve (storage_rule.h). */
+int64_t lower_get_usable_space_mib(const struct lower *l, const struct model_storage *pool,
+                                   int resource);
 /* Moves the VM's demand from LOWER_DISK to the pools. */
 void lower_set_vm_storage_pool_demand(const struct lower *l, const struct model_vm *vm,
                                       int64_t *demand);

@@ -5,6 +5,9 @@
 #include "proto/base/units.h"
 #include "proto/base/util.h"
 
+/* 15 % or 150 GiB, which leaves an operator room to move a disk before the pool is full. */
+#define RESERVES_OF_HEADROOM 3
+
 static const char *const local_names[] = {[STORAGE_LOCAL_STAY] = "stay",
                                           [STORAGE_LOCAL_DRAIN] = "drain",
                                           [STORAGE_LOCAL_POWER] = "power",
@@ -103,6 +106,12 @@ int64_t storage_reserve_mib(int64_t total_mib)
     if (total_mib <= 0)
         return 0;
     return MIN(sat_mul(total_mib, STORAGE_RESERVE_PERCENT) / 100, STORAGE_RESERVE_MAX_MIB);
+}
+
+int64_t storage_headroom_mib(int64_t total_mib, int64_t growth_mib)
+{
+    int64_t reserve_mib = storage_reserve_mib(total_mib);
+    return MIN(MAX(growth_mib, reserve_mib), RESERVES_OF_HEADROOM * reserve_mib);
 }
 
 int64_t storage_usable_mib(int64_t free_mib, int64_t total_mib)

@@ -47,6 +47,26 @@ static int drain(int idle_free_mib, int growth_mib)
     return r->actions[0].to;
 }
 
+/* Returns the number of moves with which a policy empties the source into the idle host. */
+static int empty_by_policy(int idle_free_mib, int growth_mib)
+{
+    struct err err;
+    int source = SOURCE;
+    _cleanup_(model_freep) struct model *m = make_model("running", idle_free_mib, growth_mib);
+    _cleanup_(planner_result_freep) struct planner_result *r = NULL;
+    const struct planner_problem p = {.model = m,
+                                      .mode = PLANNER_DRAIN,
+                                      .copy_storage = true,
+                                      .sources = &source,
+                                      .n_sources = 1,
+                                      .destination = (const bool[]){false, true, false}};
+    m->is_automatic = true;
+    assert_ok(planner_run(&p, &r, &err), &err);
+    if (r->n_actions == 0)
+        assert_string_equal(r->refusals[0].code, "STORAGE_SPACE");
+    return r->n_actions;
+}
+
 static void the_reserve_is_five_percent_up_to_a_limit(void **state _unused_)
 {
     assert_int_equal(storage_usable_mib(150, 1000), 100);
@@ -69,6 +89,15 @@ static void a_drain_prefers_space_for_growth(void **state _unused_)
     assert_int_equal(drain(200, 2000), BUSY); /* neither pool suffices, but this one comes closer */
 }
 
+static void a_policy_keeps_headroom_for_thin_disks(void **state _unused_)
+{
+    assert_int_equal(empty_by_policy(150, 0), 1);
+    assert_int_equal(empty_by_policy(180, 80), 1);
+    assert_int_equal(empty_by_policy(179, 80), 0);
+    assert_int_equal(empty_by_policy(250, 5000), 1); /* far more than any pool has */
+    assert_int_equal(empty_by_policy(249, 5000), 0);
+}
+
 static void an_offline_copy_keeps_the_reserve(void **state _unused_)
 {
     _cleanup_(model_freep) struct model *m = make_model("stopped", 149, 0);
@@ -83,6 +112,7 @@ int main(void)
         cmocka_unit_test(the_reserve_is_five_percent_up_to_a_limit),
         cmocka_unit_test(a_drain_keeps_the_reserve),
         cmocka_unit_test(a_drain_prefers_space_for_growth),
+        cmocka_unit_test(a_policy_keeps_headroom_for_thin_disks),
         cmocka_unit_test(an_offline_copy_keeps_the_reserve),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,5 @@
 /* Which disks may be copied, and onto which files. */
+#include "proto/codec.h"
 #include "tests/lib/test.h"
 
 #include "agent/core/base/approved_files.h"
@@ -339,6 +340,26 @@ static void a_pointless_or_incomplete_choice_of_disks_is_refused(void **state)
     assert_err(disk_check_choice(&move, &f.to, &err), &err, ERR_CONFLICT, "already in pool fast");
 }
 
+static void a_disk_may_leave_an_even_fuller_pool(void **state _unused_)
+{
+    struct fixture f;
+    Skein__Pool full = SKEIN__POOL__INIT, fast = SKEIN__POOL__INIT, *pools[] = {&full, &fast};
+    init(&f);
+    f.how = (struct migration_choice){.mode = MIGRATE_STORAGE, .disks = "vda", .pool = "fast"};
+    f.offer = (char *)"directory:full /images";
+    f.to.n_offers = 1;
+    f.to.storage = pools;
+    f.to.n_storage = 2;
+    full.name = (char *)"full";
+    fast.name = (char *)"fast";
+    CODEC_SET(&fast, total_mib, 100);
+    CODEC_SET(&fast, free_mib, 13); /* 8 MiB after the copy */
+    CODEC_SET(&full, free_mib, 8);
+    assert_string_equal(check(&f), "");
+    full.free_mib = 9;
+    assert_string_equal(check(&f), "STORAGE_SPACE");
+}
+
 static void pool_moves(void **state)
 {
     struct fixture f;
@@ -356,6 +377,12 @@ static void pool_moves(void **state)
     assert_string_equal(check(&f), "");
     pool.total_mib = 20; /* 1 MiB must stay free */
     assert_string_equal(check(&f), "STORAGE_SPACE");
+    pool.total_mib = 100; /* the disk can grow by 95 MiB, so 15 MiB must stay free */
+    pool.free_mib = 19;
+    assert_string_equal(check(&f), "STORAGE_SPACE");
+    pool.free_mib = 20;
+    assert_string_equal(check(&f), "");
+    pool.free_mib = 5;
     pool.total_mib = 0;
     pool.no_holes = 1;
     assert_string_equal(check(&f), "");
@@ -552,6 +579,7 @@ int main(void)
         cmocka_unit_test(a_private_secret_must_be_accepted_where_nothing_tests_it),
         cmocka_unit_test(a_pointless_or_incomplete_choice_of_disks_is_refused),
         cmocka_unit_test(pool_moves),
+        cmocka_unit_test(a_disk_may_leave_an_even_fuller_pool),
         cmocka_unit_test(a_verbatim_copy_loses_nothing_and_overwrites_nothing),
         cmocka_unit_test(a_verbatim_copy_needs_every_file),
         cmocka_unit_test(the_plan_bounds_the_files),
