@@ -4,7 +4,7 @@
  *
  *   <hold until="2030-12-24T22:00:00Z" reason="nightly backup"/>
  *   <ignore until="2030-12-24T22:00:00Z" last_index="4"/>
- *   <backup until="2030-12-24T22:00:00Z"><overlay source="/srv/vms/web.backup"/></backup>
+ *   <backup><overlay source="/srv/vms/web.backup"/></backup>
  *
  * <ignore> covers the overlays that libvirt has numbered up to last_index, so the overlay of a
  * later backup is still recognised. The agent writes <backup>, in the same namespace, to the

@@ -8,8 +8,6 @@
 #include "proto/local_hold.h"
 
 #define REASON_MAX 60 /* maximum bytes of a hold's reason that a blocker shows */
-/* An overlay that has outlasted both this time and the VM's run is a snapshot that is kept. */
-#define RECORD_LIFETIME_MS (24 * (msec)3600000)
 
 static node_t find_metadata(node_t root, const char *uri)
 {
@@ -101,13 +99,20 @@ static bool is_recorded(node_t record, node_t disk)
     return false;
 }
 
+/* libvirt ends a chain with an empty element. A shut-off VM's definition may omit the chain. */
+static bool is_known_to_have_no_backing_file(node_t disk)
+{
+    node_t backing = xml_child(disk, "backingStore");
+    return backing != NULL && xml_child(backing, "source") == NULL;
+}
+
 static bool is_backed_up(node_t root, node_t disk, msec now, backup_xml_filter is_exempt)
 {
-    msec until;
-    node_t record = find_metadata(root, LOCAL_OVERLAYS_URI);
     if (has_added_overlay(disk, last_ignored_index(root, now), is_exempt))
         return true;
-    return is_recorded(record, disk) && read_until(record, &until) && until > now;
+    /* After virsh blockpull, the overlay keeps its name, but has become the whole disk. */
+    return is_recorded(find_metadata(root, LOCAL_OVERLAYS_URI), disk) &&
+           !is_known_to_have_no_backing_file(disk);
 }
 
 int backup_xml_parse_hold_and_overlays(const char *text, msec now, backup_xml_filter is_exempt,
@@ -157,7 +162,6 @@ bool backup_xml_update_record(const char *live, const char *persistent, msec now
         return record != NULL;
     if (is_complete)
         return false;
-    *ret = xasprintf("<backup until='%s'>%s</backup>", TIME_TEXT(now + RECORD_LIFETIME_MS),
-                     overlays.data);
+    *ret = xasprintf("<backup>%s</backup>", overlays.data);
     return true;
 }

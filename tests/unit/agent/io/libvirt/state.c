@@ -101,9 +101,8 @@ static void networks_differ_in_isolation_and_vlan_only(void **state _unused_)
 #define IGNORE(until, index)                                                                       \
     "<s:ignore xmlns:s='" LOCAL_OVERLAYS_URI "' until='" until "' last_index='" index "'/>"
 
-#define RECORD(until, source)                                                                      \
-    "<s:backup xmlns:s='" LOCAL_OVERLAYS_URI "' until='" until "'><s:overlay source='" source      \
-    "'/></s:backup>"
+#define RECORD(source)                                                                             \
+    "<s:backup xmlns:s='" LOCAL_OVERLAYS_URI "'><s:overlay source='" source "'/></s:backup>"
 #define DOMAIN(metadata, disks)                                                                    \
     "<domain><metadata>" metadata "</metadata><devices>" disks "</devices></domain>"
 
@@ -134,10 +133,11 @@ static void only_an_overlay_that_was_added_later_is_found(void **state _unused_)
         {IGNORE("2030-01-01T01:00:00Z", "2"), DISK("2", BELOW("1", END)), false},
         {IGNORE("2029-12-31T23:00:00Z", "2"), DISK("2", BELOW("1", END)), true},
         {IGNORE("2030-01-01T01:00:00Z", "2"), DISK("3", BELOW("2", BELOW("1", END))), true},
-        {RECORD("2030-01-01T01:00:00Z", "/top"), DISK("", BELOW("", END)), true},
-        {RECORD("2030-01-01T01:00:00Z", "/top"), DISK("1", BELOW("2", END)), true}, /* restarted */
-        {RECORD("2030-01-01T01:00:00Z", "/committed"), DISK("1", END), false},
-        {RECORD("2029-12-31T23:00:00Z", "/top"), DISK("1", BELOW("2", END)), false},
+        {RECORD("/top"), DISK("", BELOW("", END)), true},
+        {RECORD("/top"), DISK("1", BELOW("2", END)), true}, /* restarted */
+        {RECORD("/committed"), DISK("1", END), false},
+        {RECORD("/top"), DISK("", ""), true},    /* the definition omits the chain */
+        {RECORD("/top"), DISK("1", END), false}, /* virsh blockpull */
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
@@ -150,16 +150,14 @@ static void only_an_overlay_that_was_added_later_is_found(void **state _unused_)
 static void the_record_follows_the_overlays(void **state _unused_)
 {
     static const char overlaid[] = DOMAIN("", DISK("2", BELOW("1", END)));
-    static const char recorded[] = DOMAIN(RECORD("2029-12-31T23:00:00Z", "/top"), "");
+    static const char recorded[] = DOMAIN(RECORD("/top"), "");
     static const char plain[] = DOMAIN("", DISK("1", END));
     char *element = NULL;
     assert_false(backup_xml_update_record(plain, plain, NOW, NULL, &element));
     assert_true(backup_xml_update_record(overlaid, plain, NOW, NULL, &element));
-    assert_string_equal(element,
-                        "<backup until='2030-01-02T00:00:00Z'><overlay source='/top'/></backup>");
+    assert_string_equal(element, "<backup><overlay source='/top'/></backup>");
     free(element);
-    assert_false(
-        backup_xml_update_record(overlaid, recorded, NOW, NULL, &element)); /* not renewed */
+    assert_false(backup_xml_update_record(overlaid, recorded, NOW, NULL, &element));
     assert_true(backup_xml_update_record(plain, recorded, NOW, NULL, &element));
     assert_null(element);
 }
