@@ -1,5 +1,6 @@
 #include "agent/core/api/command_warnings.h"
 
+#include "agent/core/api/host_order_check.h"
 #include "agent/core/api/selection.h"
 #include "agent/core/api/warnings.h"
 #include "agent/core/fleet/reports.h"
@@ -109,12 +110,10 @@ static void check_maintenance(const struct preview *p)
 static void check_restore(const struct preview *p)
 {
     JSON_EACH (item, json_at(p->command, "hosts")) {
-        const Skein__RollHost *h =
-            roll_host(state_roll(p->c->state), or_empty(json_string_value(item)));
-        if (h != NULL && h->failed && h->stage == ROLL_STAGE(WORKS))
+        const char *host = or_empty(json_string_value(item));
+        if (api_host_update_has_failed(p->c->state, host))
             api_warn(p->warnings, WARNING_UPDATE_FAILED,
-                     "the update of %s has failed, and the host may be only partly updated",
-                     h->host);
+                     "the update of %s has failed, and the host may be only partly updated", host);
     }
 }
 

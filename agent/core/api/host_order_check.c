@@ -121,23 +121,36 @@ static int check_maintenance(const struct api_context *c, const struct admin_com
 
 /* ---- the return to service ---- */
 
-static int check_no_script_runs(const struct api_context *c, const struct admin_command *order,
-                                struct err *err)
+bool api_host_update_has_failed(const struct state *state, const char *host)
+{
+    const Skein__RollHost *h = roll_host(state_roll(state), host);
+    if (h != NULL && h->stage == ROLL_STAGE(DRAINS))
+        return false;
+    if (h != NULL && h->stage == ROLL_STAGE(WORKS))
+        return h->failed;
+    /* A rolling update gives every other host back, also if it is cancelled or skips the host. */
+    const Skein__HostAdmin *order = admin_host(state_admin(state), host);
+    return order != NULL && text_is(order->vote->verdict, roll_verb_name(ROLL_START));
+}
+
+static int check_no_update_is_unfinished(const struct api_context *c,
+                                         const struct admin_command *order, struct err *err)
 {
     for (size_t i = 0; i < order->n_hosts; i++) {
         const char *host = order->hosts[i];
-        if (!state_roll_script_may_run(c->state, host))
-            continue;
-        enum host_condition condition = reports_judge_by_name(c->view, c->state, c->step, host);
-        bool is_off = condition == CONDITION_OFF || condition == CONDITION_ASLEEP;
-        /* A removed host counts as off, but a removal stops only its agent. */
-        if (is_off && !state_host_is_removed(c->state, host))
-            continue;
-        return err_set(
-            err, ERR_CONFLICT,
-            "the script of a rolling update may still be running on %s (see skein roll "
-            "show); wait for the update, or check that the script has ended, and run: %s",
-            host, SHELL("skein restore --force %s", host));
+        /* A host that is off runs no script, but may have been only partly updated. */
+        if (state_roll_script_may_run(c->state, host))
+            return err_set(
+                err, ERR_CONFLICT,
+                "the script of a rolling update may still be running on %s, or was interrupted "
+                "(see skein roll show); wait for the update, or check the host, and run: %s",
+                host, SHELL("skein restore --force %s", host));
+        if (api_host_update_has_failed(c->state, host))
+            return err_set(
+                err, ERR_CONFLICT,
+                "the update of %s has failed (see skein roll show); repeat it with skein "
+                "roll resume, or check that the host is fit for VMs, and run: %s",
+                host, SHELL("skein restore --force %s", host));
     }
     return 0;
 }
@@ -148,6 +161,6 @@ int api_check_host_order(const struct api_context *c, const struct admin_command
     if (order->verb == ADMIN_MAINTENANCE)
         return check_maintenance(c, order, since, err);
     if (order->verb == ADMIN_RESTORE || order->verb == ADMIN_UNCORDON)
-        return check_no_script_runs(c, order, err);
+        return check_no_update_is_unfinished(c, order, err);
     return 0;
 }

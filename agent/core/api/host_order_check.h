@@ -11,4 +11,7 @@
 int api_check_host_order(const struct api_context *c, const struct admin_command *order, msec since,
                          struct err *err);
 
+/* Returns true if a rolling update has given the host up after its script had begun. */
+bool api_host_update_has_failed(const struct state *state, const char *host);
+
 #endif

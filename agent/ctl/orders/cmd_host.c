@@ -318,7 +318,7 @@ CLI_COMMAND(
     OPTION_MAYBE("--wait[=SECONDS]", a.wait.given, a.wait.seconds,
                  "wait until the hosts and their VMs are back, at most SECONDS"),
     OPTION("--no-return", a.no_return, "leave the drained VMs on their current hosts"),
-    OPTION("--force", a.force, "continue even if the script of a rolling update may be running"),
+    OPTION("--force", a.force, "continue even if a rolling update has failed or is running there"),
     OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
     HELP_ENTRY("-o json", "print the agent's response"),
     EXAMPLES("  skein restore hv3\n"

@@ -325,7 +325,7 @@ static CLI_COMMAND(
     "out, its timeout restarts, but its program does not run a second time.\n\n",
     OPTION("--skip", a.skip,
            "skip the host that failed; if its program had started, the host\n"
-           "stays drained until you run skein restore"),
+           "stays drained until you run skein restore --force"),
     SIGNED_BY(a.sign),
     EXAMPLES("  skein roll resume\n"
              "  skein roll resume --skip --reason \"hv4 needs a new mainboard\"\n"))
@@ -337,7 +337,7 @@ static CLI_COMMAND(
     cmd_roll_cancel, struct sign_args, sign, (.name = "roll cancel", .formats = CLI_JSON),
     "usage: skein roll cancel [OPTION]...\n\n"
     "Cancel the rolling update. A program that is already running is allowed to finish. A host\n"
-    "whose program failed stays drained until you run skein restore.\n\n",
+    "whose program failed stays drained until you run skein restore --force.\n\n",
     SIGNED_BY(sign), EXAMPLES("  skein roll cancel\n"))
 {
     return steer(cli, &sign, "roll-cancel", false, err);

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # A rolling update on real libvirt: each host runs the script once and while it is empty, and the guests keep running.
-# VMs go to hosts that are already updated, so only the VMs of the first host migrate twice.
+# VMs go to hosts that are already updated, so only the VMs of the first host migrate twice. A host whose script fails stays drained.
 #
 # needs: lab
-# duration: 38
+# duration: 50
 # shellcheck disable=SC2046,SC2016 # `as` prints several words on purpose; the script has variables of its own
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
@@ -36,3 +36,11 @@ done
 check "three VMs needed at most four migrations" eval 'skein_on hv1 roll show -o json |
     jq -e ".roll | ., (.state == \"done\" and (.moves == 3 or .moves == 4))"'
 check "all hosts are in service" wait_until 10 eval 'skein_on hv1 host list -o json | jq -e "all(.hosts[]; .state == \"up\")"'
+
+lab exec hv2 sh -c 'cd /etc/skein/hooks/roll && printf "#!/bin/sh\nexit 1\n" >broken && chmod 755 broken'
+check "an update whose script fails stops" exits 1 skein_on hv1 roll start --yes --wait=200 --program broken $(as admin) hv2
+restore_is_refused() { prints "has failed (see skein roll show)" exits 1 skein_on hv1 restore --yes --no-return hv2 $(as operator); }
+check "its host is not restored" restore_is_refused
+check "the update is cancelled" skein_on hv1 roll cancel $(as operator)
+check "which does not repair the host" restore_is_refused
+check "an operator insists" skein_on hv1 restore --yes --force --no-return hv2 $(as operator)
