@@ -286,10 +286,9 @@ CLI_COMMAND(
     OPTION("--network PREFIX", a.fleet.network,
            "connect the hosts through addresses with this prefix, such as\n"
            "10.0.5."),
-    OPTION("--approve-drains", a.fleet.approves_drains,
-           "for a new cluster: drain hosts without approval, so that a host's\n"
-           "shutdown migrates its VMs, as after skein policy auto\n"
-           "maintenance_drain"),
+    OPTION("--no-approve-drains", a.fleet.declines_drains,
+           "for a new cluster: let drains wait for an approver, so that a\n"
+           "host's shutdown stops its VMs instead of migrating them"),
     OPTION("--approve-emergencies", a.fleet.approves_emergencies,
            "for a new cluster: evacuate a room that loses its cooling without\n"
            "approval, as after skein policy auto --emergencies thermal_relief"),

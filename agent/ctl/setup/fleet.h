@@ -19,7 +19,7 @@ struct fleet_options {
     const char *witness; /* the name of one of the hosts; may be NULL */
     /* The values for storage.local and storage.unlocked. If NULL, a new cluster's user is asked. */
     const char *storage_local, *storage_unlocked;
-    bool approves_emergencies, approves_drains;
+    bool approves_emergencies, declines_drains;
     bool enables_ha, declines_ha; /* with neither, a new cluster's user is asked */
     enum host_consent consent;
     const char *leaving;   /* an issuer that is being removed, and that another host replaces */

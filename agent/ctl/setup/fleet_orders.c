@@ -18,6 +18,7 @@ struct offer {
     const char *question;
     const char *purpose; /* follows "To" */
     const char *command; /* that has the same effect */
+    bool is_default;     /* --yes accepts it */
 };
 
 static const struct offer drains = {
@@ -26,6 +27,7 @@ static const struct offer drains = {
                 "hosts without approval?",
     .purpose = "migrate the VMs of a host that shuts down, instead of stopping them",
     .command = "skein policy auto maintenance_drain",
+    .is_default = true, /* a drain happens only if a user orders it, or if a host shuts down */
 };
 
 static const struct offer emergencies = {
@@ -36,10 +38,11 @@ static const struct offer emergencies = {
     .command = "skein policy auto --emergencies thermal_relief",
 };
 
-/* --yes does not count, because existing scripts must not start to grant an approval. */
 static bool user_agrees(const struct fleet_options *o, const struct offer *offer)
 {
     struct err declined;
+    if (o->consent == HOST_YES)
+        return offer->is_default;
     return o->consent == HOST_ASK && host_agree(HOST_ASK, offer->question, &declined) == 0;
 }
 
@@ -77,10 +80,10 @@ static int approve(const struct ssh *ssh, const struct fleet *f, const struct of
     return fleet_submit_signed(ssh, f, "skein setup --signed-order " HOST_SOCKET, order, err);
 }
 
-static int make_offer(const struct ssh *ssh, const struct fleet *f, const struct offer *offer,
-                      bool has_option, struct err *err)
+static int apply_answer(const struct ssh *ssh, const struct fleet *f, const struct offer *offer,
+                        bool is_accepted, struct err *err)
 {
-    if (!has_option && !user_agrees(f->options, offer)) {
+    if (!is_accepted) {
         printf("To %s, run: %s\n\n", offer->purpose, offer->command);
         return 0;
     }
@@ -93,9 +96,11 @@ static int make_offer(const struct ssh *ssh, const struct fleet *f, const struct
 
 int fleet_offer_orders(const struct ssh *ssh, const struct fleet *f, struct err *err)
 {
+    const struct fleet_options *o = f->options;
     if (!f->is_new)
         return 0;
-    if (make_offer(ssh, f, &drains, f->options->approves_drains, err) < 0)
+    if (apply_answer(ssh, f, &drains, !o->declines_drains && user_agrees(o, &drains), err) < 0)
         return -(int)err->code;
-    return make_offer(ssh, f, &emergencies, f->options->approves_emergencies, err);
+    return apply_answer(ssh, f, &emergencies,
+                        o->approves_emergencies || user_agrees(o, &emergencies), err);
 }

@@ -59,7 +59,6 @@ all_migrated() {
 check "ten guests run on hv2" wait_until 60 all_up
 
 # ---- by hand
-check "an admin lets hosts empty themselves" on hv1 skein order add --policy-file maintenance_drain.lua --moves-per-hour 200 "${key[@]}"
 check "stopping the unit is no shutdown" eval 'on hv2 systemctl restart skein-shutdown && all_up && on hv2 virsh -q list | has web10'
 before=$(boot hv2) began=$SECONDS
 on hv2 systemctl reboot || :
@@ -67,8 +66,7 @@ check "hv2 reboots" wait_until 300 rebooted hv2 "$before"
 note "after $((SECONDS - began)) s"
 check "it is up again" wait_until 60 all_up
 check "its ten guests run on elsewhere" all_migrated
-order=$(on hv1 skein order list -o json | jq -r '.orders[0].id')
-on hv1 skein order remove "$order" "${key[@]}"
+on hv1 skein policy manual --yes maintenance_drain "${key[@]}" # the rolling update must approve its own drains
 
 # ---- rolled
 declare -A boots

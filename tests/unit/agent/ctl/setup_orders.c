@@ -29,17 +29,17 @@ static json_t *set_up(struct fleet_options options, bool is_new)
     return TAKE_PTR(submitted);
 }
 
-static void yes_alone_and_a_second_run_approve_nothing(void **state _unused_)
+static void a_refusal_and_a_second_run_approve_nothing(void **state _unused_)
 {
-    _cleanup_json_ json_t *first = set_up((struct fleet_options){0}, true);
-    _cleanup_json_ json_t *second = set_up((struct fleet_options){.approves_drains = true}, false);
+    _cleanup_json_ json_t *first = set_up((struct fleet_options){.declines_drains = true}, true);
+    _cleanup_json_ json_t *second = set_up((struct fleet_options){0}, false);
     assert_int_equal(json_array_size(first), 0);
     assert_int_equal(json_array_size(second), 0);
 }
 
-static void each_option_signs_its_own_order(void **state _unused_)
+static void yes_approves_drains_and_an_option_emergencies(void **state _unused_)
 {
-    _cleanup_json_ json_t *drains = set_up((struct fleet_options){.approves_drains = true}, true);
+    _cleanup_json_ json_t *drains = set_up((struct fleet_options){0}, true);
     const json_t *order = json_array_get(drains, 0);
     assert_int_equal(json_array_size(drains), 1);
     assert_string_equal(text_of(order, "policy"), "maintenance_drain");
@@ -48,7 +48,7 @@ static void each_option_signs_its_own_order(void **state _unused_)
     assert_null(json_at(order, "classes"));
 
     _cleanup_json_ json_t *heat =
-        set_up((struct fleet_options){.approves_emergencies = true}, true);
+        set_up((struct fleet_options){.approves_emergencies = true, .declines_drains = true}, true);
     order = json_array_get(heat, 0);
     assert_int_equal(json_array_size(heat), 1);
     assert_string_equal(text_of(order, "policy_digest"), "thermal_relief");
@@ -58,8 +58,8 @@ static void each_option_signs_its_own_order(void **state _unused_)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(yes_alone_and_a_second_run_approve_nothing),
-        cmocka_unit_test(each_option_signs_its_own_order),
+        cmocka_unit_test(a_refusal_and_a_second_run_approve_nothing),
+        cmocka_unit_test(yes_approves_drains_and_an_option_emergencies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
