@@ -418,6 +418,19 @@ test("a VM on a NAT network or with a slow handover is saved too", function()
     expect.moves(2)
 end)
 
+test("a NAT guest of a draining host is saved too", function()
+    local nat = { connectivity = { { name = "br-vm", forward = "nat" } } }
+    failing{ hosts = { h1 = { state = "draining", connectivity = nat.connectivity }, h2 = nat, h3 = nat, h4 = nat } }:run()
+    expect.moves(2)
+end)
+
+test("a VM of a cool host makes room", function()
+    failing{ rules = { { name = "apart", type = "anti-affinity", enforcement = "must", vms = { "vm1", "vm3" } },
+                       { name = "licence", type = "not-on", enforcement = "must", vms = { "vm1" }, hosts = { "h4" } } } }:run()
+    expect.move("vm3"):to("h4")
+    expect.move("vm1"):to("h3")
+end)
+
 test("the cool rack wakes", function()
     failing{ hosts = { h3 = ASLEEP, h4 = ASLEEP }, vms = { vm3 = unknown, vm4 = unknown } }:run()
     expect.wake("h3")

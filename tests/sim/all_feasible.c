@@ -241,14 +241,17 @@ static bool has_open_plan_of(const struct sim *s, const char *classes)
     return false;
 }
 
-/* Drains and restarts move other VMs to make room, unless those are held. An evacuation does not
+/* Drains, evacuations and restarts move other VMs to make room, unless those are held
  * (docs/reference/shipped-policies.md, docs/concepts/high-availability.md). */
 static bool may_make_room(const struct sim *s, const struct all_work *work, int vm)
 {
-    if (!list_has_word("drain recovery", ' ', work->class))
+    if (!list_has_word("drain thermal recovery", ' ', work->class))
         return false;
     if (all_may_be_held(s, vm) || was_moved_by_hand(s, vm))
         return false;
+    /* The policy's cooldown applies, which doubles with each of a VM's recent migrations. */
+    if (text_is(work->class, "thermal"))
+        return s->vm_moved_at[vm] == 0;
     if (!is_restart(work))
         return true;
     /* An open plan may be making room already. */

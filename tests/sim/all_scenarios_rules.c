@@ -113,6 +113,14 @@ static void evacuation_moves_group(struct sim *s)
     EXPECT_WITHIN(s, 10 * MINUTE, all_count_vms(s, HV4) == 2);
 }
 
+static void evacuation_makes_room(struct sim *s)
+{
+    add_pair_rule(s, "anti-affinity", 0, 1);
+    add_host_rule(s, "not-on", 0, HV4);
+    all_get_room(s, HV1)->rise = COOLING_LOSS;
+    EXPECT_WITHIN(s, 10 * MINUTE, ha_running_on(s, 0) == HV2);
+}
+
 static void restart_keeps_group(struct sim *s)
 {
     add_pair_rule(s, "affinity", 0, 1);
@@ -149,6 +157,7 @@ const struct all_scenario all_rule_scenarios[] = {
     {"drain-frees-memory", 3, "", "1222222222222", .play = drain_frees_memory},
     {"repair-moves-group", 3, "rules", "11", .play = repair_moves_group},
     {"evacuation-moves-group", 4, "cooling", "112", .play = evacuation_moves_group},
+    {"evacuation-makes-room", 4, "cooling", "12", .play = evacuation_makes_room},
     {"restart-keeps-group", 3, "ha", "112", .play = restart_keeps_group},
     {"roll-keeps-reserve-with-rules", 4, "rolls", "1123", .play = roll_keeps_reserve_with_rules,
      .arrange = pin_last_vm},

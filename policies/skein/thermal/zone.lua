@@ -184,7 +184,7 @@ function M.evacuate(c)
     local sources = failing:where(has_vms)
     local refuges = hosts:where(function(h) return (h.state == "up" or can_wake(h)) and is_refuge(h) end)
     local o = {
-        urgent = c.hosts:where(is_hot), stop = vms_to_stop(c, refuges),
+        urgent = c.hosts:where(is_hot), make_room = true, stop = vms_to_stop(c, refuges),
         max_moves = math.min(math.max((#c.vms + #c.stopped_vms) // 2, WAVE_LEAST), WAVE_MOST),
         host_cost = { cpu = function(percent) return percent ^ 2 end },
     }
