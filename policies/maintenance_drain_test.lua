@@ -90,6 +90,16 @@ test("other VMs make room for a large one", function()
     expect.move("vm3"):from("h2")
 end)
 
+test("a guest on a NAT network makes no room", function()
+    local function sized(mib) return { memory_mib = mib, memory_used_mib = mib, networks = { "br-vm" } } end
+    local nat = { connectivity = { { name = "br-vm", forward = "nat" } } }
+    given("three-hosts"):with{
+        hosts = { h1 = nat, h2 = { state = "draining" }, h3 = nat },
+        vms = { vm1 = sized(12000), vm2 = sized(12000), vm3 = sized(56000), vm4 = unknown, vm5 = sized(15000), vm6 = sized(15000) },
+    }:run()
+    expect.moves(0)
+end)
+
 test("a should rule is broken only if the host cannot be emptied otherwise", function()
     local function drain(h3_state)
         given("three-hosts"):with{

@@ -127,7 +127,7 @@ static void check_local_networks(const struct view_host *host, json_t *reported,
         json_object_set_new(reported, network->name, json_true());
         api_add_finding(
             health, CHECK_LOCAL_NETWORK, network->name,
-            json_sprintf("policies do not move the VMs on the %s network %s, because %s",
+            json_sprintf("drains and policies do not move the VMs on the %s network %s, because %s",
                          network_describe_kind(forward), network->name,
                          network_describe_change(forward)));
     }

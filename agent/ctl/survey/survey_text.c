@@ -277,7 +277,8 @@ static void say_local_networks(const json_t *networks, json_t *to)
             text_of(network, "kind"), text_of(network, "name"), names, text_of(network, "change"),
             json_path_is_true(network, "movable")
                 ? ""
-                : " Policies move such VMs only if the setting network.movable lists the network.");
+                : " Drains and policies move such VMs only if the setting network.movable lists "
+                  "the network.");
     }
 }
 

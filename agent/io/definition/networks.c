@@ -30,7 +30,8 @@ void networks_add_links(Skein__HostCapability *cap, const struct link *links, si
             !codec_text_ok(link->name, CODEC_NAME_MAX))
             continue;
         struct uplink uplink = uplink_of(link, links, n);
-        bool has_facts = uplink.state != UPLINK_UNKNOWN || link->blocked_s > 0;
+        bool has_facts =
+            uplink.state != UPLINK_UNKNOWN || link->blocked_s > 0 || link->uplink.is_ovn;
         Skein__HostNetwork *network = has_facts ? find_or_add(cap, link->name) : NULL;
         if (network == NULL)
             continue;
@@ -39,6 +40,8 @@ void networks_add_links(Skein__HostCapability *cap, const struct link *links, si
         _cleanup_(freep) char *port = xml_clean(uplink.port);
         replace_copy(&network->uplink, network_uplink_names[uplink.state]);
         replace_copy(&network->port, port);
+        if (link->uplink.is_ovn)
+            replace_copy(&network->forward, network_forward_names[FORWARD_OVN]);
     }
 }
 
@@ -92,6 +95,8 @@ void networks_add_xml(Skein__HostCapability *cap, const char *xml)
         return;
     set_forwarding(network, root);
     set_forwarding(device, root); /* a VM can also name the bridge, such as virbr0 */
+    if (network->forward == NULL && network_parse_forward(device->forward) == FORWARD_OVN)
+        replace_copy(&network->forward, device->forward);
     replace_copy(&network->uplink, device->uplink);
     replace_copy(&network->port, device->port);
     network->has_blocked_s = device->has_blocked_s;

@@ -31,40 +31,30 @@ static enum fit_code refuse_network(const struct model *m, const struct model_vm
                network_describe_kind(network->forward), network->name,
                network_describe_change(network->forward));
     return fit_relax(ret, FIT_LOCAL_NETWORK, "network", QUANTITY_UNKNOWN, network->name,
-                     "let policies move such VMs (%s)",
+                     "let Skein move such VMs (%s)",
                      SHELL("skein config set " NETWORK_MOVABLE_KEY " %s", names.data));
 }
 
-/* Returns the VM's i-th network if it ends at the host and network.movable does not list it. */
-static const struct model_network *find_unlisted_network(const struct model *m,
-                                                         const struct model_vm *vm, int i)
+/* Returns the VM's i-th network if a migration from the host disturbs the guest on it. OVN moves a
+ * port that exists on both hosts back and forth, unless the port's option requested-chassis is set.
+ * A manager sets it, but Skein has no access to OVN's northbound database. */
+static const struct model_network *find_disturbed_network(const struct model_host *host,
+                                                          const struct model_vm *vm, int i)
 {
-    const struct model_network *network =
-        network_find_local(&m->hosts[vm->host], vm->networks.items[i]);
-    return network != NULL && !network_is_movable(m, network->name) ? network : NULL;
+    const struct model_network *network = network_find(host, vm->networks.items[i]);
+    if (network == NULL)
+        return NULL;
+    if (network->forward == FORWARD_OVN)
+        return vm->carried ? NULL : network;
+    return network_ends_at_host(network->forward, network->uplink) ? network : NULL;
 }
 
 enum fit_code side_effects_check_networks(const struct model *m, const struct model_vm *vm,
                                           struct fit_refusal *ret)
 {
     for (int i = 0; i < vm->networks.n; i++) {
-        const struct model_network *network = find_unlisted_network(m, vm, i);
-        if (network != NULL)
-            return refuse_network(m, vm, network, ret);
-    }
-    return FIT_OK;
-}
-
-/* Behind NAT or on an isolated network, a guest still works until a restore returns it. A routed
- * guest is cut off in both directions, which is no better than leaving it on the host. */
-static enum fit_code check_drain(const struct model *m, const struct model_vm *vm,
-                                 struct fit_refusal *ret)
-{
-    if (vm->accepts_network_loss)
-        return FIT_OK;
-    for (int i = 0; i < vm->networks.n; i++) {
-        const struct model_network *network = find_unlisted_network(m, vm, i);
-        if (network != NULL && network->forward == FORWARD_ROUTE)
+        const struct model_network *network = find_disturbed_network(&m->hosts[vm->host], vm, i);
+        if (network != NULL && !network_is_movable(m, network->name))
             return refuse_network(m, vm, network, ret);
     }
     return FIT_OK;
@@ -75,7 +65,7 @@ enum fit_code side_effects_check(const struct model *m, const struct model_vm *v
 {
     const struct model_host *host = &m->hosts[vm->host];
     if (host->state == HOST_DRAINING)
-        return check_drain(m, vm, ret);
+        return vm->accepts_network_loss ? FIT_OK : side_effects_check_networks(m, vm, ret);
     if (!m->is_automatic || fit_network_source_is_absent(host))
         return FIT_OK;
     enum fit_code code = side_effects_check_networks(m, vm, ret);
@@ -113,12 +103,14 @@ void side_effects_add_cautions(json_t *doc, const struct model_vm *vm,
                                const struct model_host *from)
 {
     for (int i = 0; i < vm->networks.n; i++) {
-        const struct model_network *network = network_find_local(from, vm->networks.items[i]);
+        const struct model_network *network = find_disturbed_network(from, vm, i);
         if (network == NULL)
             continue;
-        _cleanup_(freep) char *text = xasprintf(
-            "the %s network %s ends at its host, so %s", network_describe_kind(network->forward),
-            network->name, network_describe_change(network->forward));
+        const char *cause = network->forward == FORWARD_OVN ? "has the guest's port on both hosts"
+                                                            : "ends at its host";
+        _cleanup_(freep) char *text =
+            xasprintf("the %s network %s %s, so %s", network_describe_kind(network->forward),
+                      network->name, cause, network_describe_change(network->forward));
         add_caution(doc, vm, text);
     }
     for (int i = 0; i < vm->n_needs; i++) {

@@ -15,12 +15,12 @@
 /* Returns the first drive whose medium a migration ejects, or NULL. */
 const char *side_effects_ejected_drive(const struct model_vm *vm);
 
-/* Refuses a VM on a network that ends at its host, unless network.movable lists the network. */
+/* Refuses a VM on OVN or on a network that ends at its host, unless network.movable lists it. */
 enum fit_code side_effects_check_networks(const struct model *m, const struct model_vm *vm,
                                           struct fit_refusal *ret);
 
 /* Refuses a VM that must not move automatically, if the model has is_automatic set. On a draining
- * host, it refuses only a VM that would be cut off from a routed network. */
+ * host, it checks only the networks, but for every plan. */
 enum fit_code side_effects_check(const struct model *m, const struct model_vm *vm,
                                  struct fit_refusal *ret);
 

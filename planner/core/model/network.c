@@ -4,7 +4,7 @@
 #include "proto/base/texts.h"
 
 const char *const network_uplink_names[] = {"none", "down", "unknown", "up", NULL};
-const char *const network_forward_names[] = {"bridge", "nat", "route", "isolated", NULL};
+const char *const network_forward_names[] = {"bridge", "nat", "route", "isolated", "ovn", NULL};
 
 static const struct {
     const char *kind, *change;
@@ -17,6 +17,7 @@ static const struct {
                        "the guest is unreachable until its address is routed to the new host"},
     [FORWARD_ISOLATED] = {"isolated",
                           "the guest loses contact with the old host and the VMs that stay there"},
+    [FORWARD_OVN] = {"OVN", "the guest can lose packets until the migration ends"},
 };
 
 enum network_uplink network_parse_uplink(const char *name)

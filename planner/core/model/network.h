@@ -4,7 +4,7 @@
 
 #include "planner/core/model/model.h"
 
-/* The cluster setting that lists the host-local networks whose VMs policies may move. */
+/* The cluster setting that lists the host-local and OVN networks whose VMs Skein may move. */
 #define NETWORK_MOVABLE_KEY "network.movable"
 #define NETWORK_MOVABLE_ALL "all"
 /* The cluster setting that lists the networks which a libvirt hook creates for an arriving VM. */
@@ -18,7 +18,7 @@ enum network_uplink {
     UPLINK_UP
 };
 
-enum network_forward { FORWARD_BRIDGE, FORWARD_NAT, FORWARD_ROUTE, FORWARD_ISOLATED };
+enum network_forward { FORWARD_BRIDGE, FORWARD_NAT, FORWARD_ROUTE, FORWARD_ISOLATED, FORWARD_OVN };
 
 /* The names in messages and snapshots. Both lists end with NULL. */
 extern const char *const network_uplink_names[];
@@ -47,7 +47,7 @@ const struct model_network *network_find(const struct model_host *host, const ch
 /* An admin can join the bridges of a libvirt network on several hosts, for example with VXLAN. */
 static inline bool network_ends_at_host(enum network_forward forward, enum network_uplink uplink)
 {
-    return forward != FORWARD_BRIDGE && uplink != UPLINK_UP;
+    return forward != FORWARD_BRIDGE && forward != FORWARD_OVN && uplink != UPLINK_UP;
 }
 
 /* Like network_find(), but only for a network that ends at the host. */
@@ -59,7 +59,7 @@ bool network_is_movable(const struct model *m, const char *name);
 /* Returns true if the host lacks the network now, but its hooks create it. */
 bool network_is_on_demand(const struct model_host *host, const char *name);
 
-/* Returns "NAT", "routed", "isolated" or "bridged". */
+/* Returns "NAT", "routed", "isolated", "OVN" or "bridged". */
 const char *network_describe_kind(enum network_forward forward);
 /* Returns a clause that says what a migration changes for the guest. */
 const char *network_describe_change(enum network_forward forward);

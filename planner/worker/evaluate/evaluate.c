@@ -1,7 +1,9 @@
 #include <stdio.h>
 
+#include "planner/core/constraints/side_effects.h"
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/model/drain_fallback.h"
+#include "planner/core/model/network.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/planner.h"
 #include "planner/worker/evaluate/approval_groups.h"
@@ -187,12 +189,14 @@ static int take_sources(struct evaluation *e, struct err *err)
     return 0;
 }
 
-/* A VM that only makes room never overrides a hold or a cooldown. */
+/* A VM that only makes room never overrides a hold or a cooldown, and never loses its network. */
 static bool may_make_room(const struct evaluation *e, int vm)
 {
     const struct model_vm *v = &e->model->vms[vm];
-    return v->host != MODEL_NONE && !e->is_source[v->host] && policy_in_scope(&e->policy, v) &&
-           fit_movable(e->model, vm, e->now, e->policy.cooldown_ms, false, NULL) == FIT_OK;
+    if (v->host == MODEL_NONE || e->is_source[v->host] || !policy_in_scope(&e->policy, v))
+        return false;
+    return fit_movable(e->model, vm, e->now, e->policy.cooldown_ms, false, NULL) == FIT_OK &&
+           side_effects_check_networks(e->model, v, NULL) == FIT_OK;
 }
 
 static int take_objective(struct evaluation *e, struct err *err)
@@ -209,9 +213,12 @@ static int take_objective(struct evaluation *e, struct err *err)
         e->candidate[v] = e->candidate[v] && e->objective.among[e->model->vms[v].host];
     if (e->objective.is_emergency)
         evaluation_delay_probes(e);
-    /* As in a drain, broken connections or a longer downtime are better than losing the VM. */
-    if (e->objective.is_emergency)
+    /* Broken connections or a longer downtime are better than losing the VM. */
+    if (e->objective.is_emergency) {
+        static const char *all[] = {NETWORK_MOVABLE_ALL};
         e->model->is_automatic = false;
+        e->model->movable_networks = (struct model_strings){all, 1, true};
+    }
     return rc;
 }
 

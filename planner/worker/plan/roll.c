@@ -94,27 +94,6 @@ static bool has_too_few_hosts(const struct model *m, const struct plan_request *
     return request->n_plus > 0 && n_vms > 0 && n_remaining <= request->n_plus;
 }
 
-/* Unlike a restore, a rolling update returns no VM, so a guest would leave its network for good. */
-static void block_for_networks(json_t *blocked, const struct plan_request *request,
-                               const struct drain *d)
-{
-    const struct planner_result *r = d->e.result;
-    for (const struct planner_action *a = r->actions; a < r->actions + r->n_actions; a++) {
-        if (a->type != PLAN_MIGRATE)
-            continue;
-        const struct model_vm *vm = &d->model->vms[a->vm];
-        const char *host = d->model->hosts[a->from].name;
-        struct fit_refusal why;
-        if (!json_list_contains(request->hosts, host) ||
-            side_effects_check_networks(d->model, vm, &why) == FIT_OK)
-            continue;
-        json_array_append_new(blocked, json_pack("{s:s, s:s?, s:s, s:s, s:s, s:s}", "vm",
-                                                 vm_label(vm), "uuid", vm->uuid, "host", host,
-                                                 "code", fit_code_name(FIT_LOCAL_NETWORK),
-                                                 "message", why.message, "relax", why.relax));
-    }
-}
-
 /* Returns what blocks the drain. VMs that a fallback stops are added to `stopped` instead. */
 static json_t *obstacles_of(const struct plan_request *request, const struct drain *d,
                             json_t *stopped)
@@ -132,7 +111,6 @@ static json_t *obstacles_of(const struct plan_request *request, const struct dra
         else
             json_array_append(blocked, vm);
     }
-    block_for_networks(blocked, request, d);
     if (lacks_reserve || has_too_few_hosts(d->model, request))
         block_for_reserve(blocked, first, request, d->model);
     if (!voters_remain(d->model, request->hosts))

@@ -38,6 +38,8 @@ all_run_on() {
 }
 elsewhere="hv[^${home#hv}]"
 
+drain_preview() { skein_on "$ASK" drain --dry-run "$home" || :; }
+
 preview_is_complete() {
     skein_on "$ASK" drain --dry-run "$home" | tee "$WORK/preview"
     grep -q '3 can move' "$WORK/preview"
@@ -55,6 +57,8 @@ approve_next_plan() {
 check "virt-install installs a VM with its defaults" create installed --cdrom $images/installer.iso --disk $images/installed.qcow2,size=0.02
 check "it imports a disk" create imported --import --disk $images/imported.qcow2 --network bridge=lan
 check "it starts a VM with cloud-init" create cloud --import --disk $images/cloud.qcow2 --cloud-init user-data=/run/user-data
+check "a drain leaves the guests of the NAT network" wait_until 30 prints "network.movable default" drain_preview
+check "until an admin allows their move" admin config set --yes network.movable default
 check "the preview of a drain names the NAT network and the deleted image" wait_until 30 preview_is_complete
 check "enabling HA warns of libvirt's firewall rules" prints "firewall rules" admin ha enable --yes
 check "the VMs are protected" wait_until 30 are_protected "${vms[@]}"

@@ -169,20 +169,32 @@ static void policies_wait_for_a_decision_on_a_local_network(void **state _unused
     assert_int_equal(fit_movable(m, 0, 0, 0, true, NULL), FIT_OK);
 }
 
-static void a_drain_does_not_cut_a_routed_guest_off(void **state _unused_)
+static void a_drain_takes_no_guest_off_its_network(void **state _unused_)
 {
     const char *allowed = "lan";
     _cleanup_(model_freep) struct model *m = model_with(NONE LOCAL("route", "1"), UP, NAT);
     assert_int_equal(fit_movable(m, 0, 0, 0, true, NULL), FIT_OK); /* skein migrate */
     m->hosts[A].state = m->hosts[C].state = HOST_DRAINING;
     assert_int_equal(fit_movable(m, 0, 0, 0, true, NULL), FIT_LOCAL_NETWORK);
-    assert_int_equal(fit_movable(m, 1, 0, 0, true, NULL), FIT_OK);
+    assert_int_equal(fit_movable(m, 1, 0, 0, true, NULL), FIT_LOCAL_NETWORK); /* NAT */
 
     m->vms[0].accepts_network_loss = true;
     assert_int_equal(fit_movable(m, 0, 0, 0, true, NULL), FIT_OK);
     m->vms[0].accepts_network_loss = false;
     m->movable_networks = (struct model_strings){&allowed, 1, true};
     assert_int_equal(fit_movable(m, 0, 0, 0, true, NULL), FIT_OK);
+}
+
+static void a_guest_on_ovn_waits_for_a_decision_unless_a_manager_moves_it(void **state _unused_)
+{
+    _cleanup_(model_freep) struct model *m = model_with(UP ",'forward':'ovn'", UP, UP);
+    _cleanup_json_ json_t *body = plan_move_to_b(m);
+    assert_non_null(
+        strstr(text_of(json_array_get(json_at(body, "cautions"), 0), "text"), "lose packets"));
+    m->is_automatic = true;
+    assert_int_equal(fit_movable(m, 0, 0, 0, true, NULL), FIT_LOCAL_NETWORK);
+    m->vms[0].carried = true;
+    assert_int_equal(side_effects_check(m, &m->vms[0], NULL), FIT_OK);
 }
 
 static void a_plan_says_that_a_manager_decides_on_encryption(void **state _unused_)
@@ -234,7 +246,8 @@ int main(void)
         cmocka_unit_test(a_start_avoids_a_host_only_if_another_is_better),
         cmocka_unit_test(equal_vms_differ_by_the_uplink_of_their_source),
         cmocka_unit_test(policies_wait_for_a_decision_on_a_local_network),
-        cmocka_unit_test(a_drain_does_not_cut_a_routed_guest_off),
+        cmocka_unit_test(a_drain_takes_no_guest_off_its_network),
+        cmocka_unit_test(a_guest_on_ovn_waits_for_a_decision_unless_a_manager_moves_it),
         cmocka_unit_test(a_plan_says_that_a_manager_decides_on_encryption),
         cmocka_unit_test(only_a_requested_migration_ejects_a_medium),
     };

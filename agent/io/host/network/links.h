@@ -15,6 +15,7 @@ struct switch_uplink {
     enum network_uplink state;
     char port[IF_NAMESIZE]; /* UPLINK_DOWN: the device that is down */
     uint32_t mbps;          /* 0: unknown */
+    bool is_ovn;            /* the bridge is OVN's integration bridge */
 };
 
 struct link {

@@ -62,6 +62,15 @@ static const char *get_peer(const json_t *interface)
     return "";
 }
 
+/* ovn-controller(8) stores a connection tracking zone in its bridge for each bound port. */
+static bool is_ovn_bridge(const json_t *bridge)
+{
+    JSON_EACH (pair, json_array_get(json_object_get(bridge, "external_ids"), 1))
+        if (starts_with(get_item(pair, 0), "ct-zone-"))
+            return true;
+    return false;
+}
+
 static void index_bridges(const json_t *reply, const struct topology *t)
 {
     _cleanup_json_ json_t *all_ports = index_by_uuid(get_rows(reply, TABLE_PORT));
@@ -145,6 +154,7 @@ void ovs_apply_reply(const json_t *reply, struct link *links, size_t n)
         struct switch_uplink best = {.state = UPLINK_NONE};
         json_object_clear(visited);
         search(&t, bridge, 0, &best);
+        best.is_ovn = is_ovn_bridge(bridge);
         JSON_EACH (interface, json_object_get(interfaces_of, text_of(bridge, "name"))) {
             struct link *link = find_link(&t, interface);
             if (link == NULL || !json_path_equals(interface, "type", "internal"))
@@ -162,7 +172,7 @@ void ovs_apply_reply(const json_t *reply, struct link *links, size_t n)
 
 #define SELECT(table, columns)                                                                     \
     "{\"op\":\"select\",\"table\":\"" table "\",\"where\":[],\"columns\":[" columns "]}"
-#define BRIDGES SELECT("Bridge", "\"name\",\"ports\",\"fail_mode\"")
+#define BRIDGES SELECT("Bridge", "\"name\",\"ports\",\"fail_mode\",\"external_ids\"")
 #define PORTS SELECT("Port", "\"_uuid\",\"interfaces\"")
 #define INTERFACES                                                                                 \
     SELECT("Interface", "\"_uuid\",\"name\",\"type\",\"options\",\"link_state\",\"link_speed\"")

@@ -137,10 +137,32 @@ static void open_vswitch_is_followed_through_patch_ports(void **state _unused_)
     assert_int_equal(uplink(&s, OVS).state, UPLINK_UNKNOWN);
 }
 
+static void a_network_on_the_bridge_of_ovn_is_recognised(void **state _unused_)
+{
+    struct server s = healthy;
+    _cleanup_json_ json_t *reply =
+        json_pack("{s:[{s:[{s:s, s:[s,s], s:[s,[[s,s]]]}]}, {s:[{s:[s,s], s:[s,s]}]}, "
+                  "{s:[{s:[s,s], s:s, s:s}]}]}",
+                  "result", "rows", "name", "br-int", "ports", "uuid", "p", "external_ids", "map",
+                  "ct-zone-web", "1", "rows", "_uuid", "uuid", "p", "interfaces", "uuid", "i",
+                  "rows", "_uuid", "uuid", "i", "name", "br-int", "type", "internal");
+    ovs_apply_reply(reply, s.links, LINKS);
+    Skein__HostCapability *cap = codec_new_message(&skein__host_capability__descriptor);
+    networks_add_links(cap, s.links, LINKS);
+    networks_add_xml(
+        cap,
+        "<network><name>tenant</name><forward mode='bridge'/><bridge name='br-int'/></network>");
+    assert_string_equal(connectivity_find(cap, "br-int")->forward, "ovn");
+    assert_string_equal(connectivity_find(cap, "tenant")->forward, "ovn");
+    assert_false(connectivity_ends_at_host(connectivity_find(cap, "tenant")));
+    skein__host_capability__free_unpacked(cap, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(open_vswitch_is_followed_through_patch_ports),
+        cmocka_unit_test(a_network_on_the_bridge_of_ovn_is_recognised),
         cmocka_unit_test(a_bridge_follows_its_vlan_and_bond),
         cmocka_unit_test(what_may_work_is_unknown),
         cmocka_unit_test(a_libvirt_network_has_the_uplink_of_its_device),
