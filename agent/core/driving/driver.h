@@ -196,7 +196,7 @@ bool driver_shares_shaper(const struct plan_move *a, const struct plan_move *b);
 /* False while the migration has to wait for its turn on a link with a budget. */
 bool driver_link_has_room(const struct drive *v);
 /* May the migration start, as far as sites are concerned? ERR_UNAVAILABLE: it has to wait. */
-int driver_check_link(const struct drive *v, struct err *err);
+int driver_check_link(const struct drive *v, const Skein__VmDetail *vm, struct err *err);
 
 /* ---- obstacles.c ---- */
 

@@ -1,6 +1,5 @@
 #include "agent/core/driving/facts.h"
 
-#include "agent/core/fleet/reports.h"
 #include "agent/core/state/hosts.h"
 
 bool facts_host_is_off(const struct view *view, const struct state *state, const char *host)
@@ -29,6 +28,15 @@ bool facts_hypervisor_is_down(const struct drive *v, const char *name)
 {
     return facts_host_is_reachable(v, name) &&
            reports_hypervisor_is_down(view_find(v->view, name), v->s);
+}
+
+enum tri facts_find_vm(const struct view *view, const struct step *s, const struct plan_move *m,
+                       const Skein__VmDetail **ret_vm)
+{
+    *ret_vm = NULL;
+    if (plan_move_is_power(m))
+        return TRI_NO;
+    return reports_find_vm(view_find(view, m->from), s, m->uuid, REPORTS_ANY_TIME, ret_vm);
 }
 
 bool facts_vm_was_taken_to(const struct drive *v, const char *host, msec since)

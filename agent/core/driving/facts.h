@@ -6,6 +6,7 @@
 #define SKEIN_AGENT_CORE_DRIVING_FACTS_H
 
 #include "agent/core/driving/driver.h"
+#include "agent/core/fleet/reports.h"
 
 bool facts_host_is_off(const struct view *view, const struct state *state, const char *host);
 /* Returns true if another plan has migrated the VM to this host since that time (wall). */
@@ -17,5 +18,9 @@ bool facts_host_is_reachable(const struct drive *v, const char *host);
 bool facts_hypervisor_works(const struct drive *v, const char *name);
 /* Returns true if the host is reachable, and reports that its hypervisor does not respond. */
 bool facts_hypervisor_is_down(const struct drive *v, const char *name);
+
+/* Does the source of the move have its VM? *ret_vm is NULL unless the answer is yes. */
+enum tri facts_find_vm(const struct view *view, const struct step *s, const struct plan_move *m,
+                       const Skein__VmDetail **ret_vm);
 
 #endif

@@ -1,5 +1,6 @@
 /* links.c - enforces the budgets and time windows of the links between sites. */
 #include "agent/core/driving/driver.h"
+#include "agent/core/driving/facts.h"
 #include "agent/core/sites/site_mapping.h"
 #include "agent/core/sites/sites.h"
 #include "planner/core/model/sites.h"
@@ -46,9 +47,10 @@ static bool may_overlap(const struct drive *v, const struct crossing *c, const s
 {
     const struct plan_move *m = o->move;
     const Skein__Progress *progress = driver_progress_of(v->driver, p->body->id, m->id);
-    const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
+    const Skein__VmDetail *vm;
     if (!driver_shares_shaper(v->i->move, m) || progress == NULL || !progress->shaped ||
-        vm == NULL || o->permit == NULL || o->permit->attempt > 1)
+        facts_find_vm(v->view, v->s, m, &vm) != TRI_YES || o->permit == NULL ||
+        o->permit->attempt > 1)
         return false;
     int64_t round_trip = number_at(c->link, "round_trip_ms");
     msec lead_ms = site_check_ms(round_trip) + site_setup_ms(round_trip) + OVERLAP_MS;
@@ -95,25 +97,24 @@ bool driver_link_has_room(const struct drive *v)
 }
 
 /* Both hosts check this too, but would wait for newer settings until the permit expires. */
-static int check_mapping(const struct drive *v, struct err *err)
+static int check_mapping(const struct drive *v, const Skein__VmDetail *vm, struct err *err)
 {
     const struct plan_move *m = v->i->move;
     const struct view_host *from = view_find(v->view, m->from), *to = view_find(v->view, m->to);
     if (from == NULL || to == NULL || from->capability == NULL || to->capability == NULL)
         return 0;
-    const struct site_mapping_facts facts = {state_settings(v->state), v->view,
-                                             view_vm_on(v->view, m->from, m->uuid),
+    const struct site_mapping_facts facts = {state_settings(v->state), v->view, vm,
                                              from->capability, to->capability};
     return site_mapping_verify(&facts, m, err);
 }
 
-int driver_check_link(const struct drive *v, struct err *err)
+int driver_check_link(const struct drive *v, const Skein__VmDetail *vm, struct err *err)
 {
     const struct plan_move *m = v->i->move;
     _cleanup_json_ json_t *sites = sites_read(state_settings(v->state));
     const char *from = sites_of_host(sites, v->view, m->from);
     const char *to = sites_of_host(sites, v->view, m->to);
-    if ((from != to || m->map != NULL) && check_mapping(v, err) < 0)
+    if ((from != to || m->map != NULL) && check_mapping(v, vm, err) < 0)
         return -(int)err->code;
     bool sends_data = m->how.mode != MIGRATE_OFFLINE || migration_is_verbatim_copy(&m->how);
     if (from == to || !sends_data)

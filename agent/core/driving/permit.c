@@ -244,7 +244,7 @@ static const char *domain_of(const struct drive *v, const char *host)
 
 /* Returns true if an action may depend on one of an earlier step. A VM that stays occupies its
  * host. It also counts for the rules of that host's failure domain, which the validation checks
- * unless a new leader has never heard of the VM. */
+ * if that host reports the VM. */
 static bool may_rest_on(const struct drive *v, const struct plan_move *m,
                         const struct plan_move *earlier)
 {
@@ -254,8 +254,9 @@ static bool may_rest_on(const struct drive *v, const struct plan_move *m,
         return false;
     if (strcmp(earlier->from, m->to) == 0)
         return true;
+    const Skein__VmDetail *vm;
     return strcmp(domain_of(v, earlier->from), domain_of(v, m->to)) == 0 &&
-           view_vm_on(v->view, earlier->from, earlier->uuid) == NULL;
+           facts_find_vm(v->view, v->s, earlier, &vm) != TRI_YES;
 }
 
 /* The move of an earlier step that did not come about and that this one may rest on, or NULL. */
@@ -376,9 +377,10 @@ static bool hooks_allow(const struct drive *v)
  * the manager says no by itself. */
 static bool waits_for_manager(const struct drive *v)
 {
-    const Skein__VmDetail *vm = view_vm_on(v->view, v->i->move->from, v->i->move->uuid);
-    const char *last =
-        vm != NULL && vm->carried && vm->n_blockers > 0 ? vm->blockers[vm->n_blockers - 1] : "";
+    const Skein__VmDetail *vm;
+    if (facts_find_vm(v->view, v->s, v->i->move, &vm) != TRI_YES)
+        return false; /* the validation waits for a missing report */
+    const char *last = vm->carried && vm->n_blockers > 0 ? vm->blockers[vm->n_blockers - 1] : "";
     bool is_busy = starts_with(last, MANAGER_BUSY_BLOCKER);
     msec now = v->s->now.mono;
     if (!is_busy || v->run->cleanup_by == 0)
@@ -400,8 +402,8 @@ static int check_relief_can_wait(const struct drive *v, struct err *err)
     if (v->run->invalid.code == ERR_OK || m->type != PLAN_MIGRATE ||
         !work_of(v->p->body)->is_preference)
         return 0;
-    const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
-    bool is_blocked = vm != NULL && vm->n_blockers > 0;
+    const Skein__VmDetail *vm;
+    bool is_blocked = facts_find_vm(v->view, v->s, m, &vm) == TRI_YES && vm->n_blockers > 0;
     if (is_blocked &&
         saturation_is_confirmed(saturation_find(&v->driver->planning->saturation, m->from), v->s))
         return err_set(err, ERR_CANCELLED, "the relief of %s cannot wait: %s", m->from,

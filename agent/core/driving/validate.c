@@ -90,23 +90,33 @@ static bool hold_back_after_check(const struct drive *v, const struct err *why)
     return hold_back(v, why->code == ERR_UNAVAILABLE ? RECHECK_WAIT : RECHECK_REFUSED, why->msg);
 }
 
-/* A permit would occupy migration slots that the source cannot use. */
-static int check_source_hypervisor(const struct drive *v, struct err *err)
+/* Nothing is known about the VM's jobs and disks. A migration waits for a silent hypervisor within
+ * the limits of permit.c, and any other wait ends like a refusal. */
+static bool await_source_report(const struct drive *v)
 {
-    if (!facts_hypervisor_is_down(v, v->i->move->from))
-        return 0;
-    return err_set(err, ERR_UNAVAILABLE, "the hypervisor of %s is not responding",
-                   v->i->move->from);
+    const struct plan_move *m = v->i->move;
+    struct err why;
+    if (v->s->now.mono < v->run->next_validation || driver_action_busy(v) ||
+        !term_knows_fleet(v->driver->term, v->s, v->view))
+        return false;
+    if (!facts_hypervisor_is_down(v, m->from)) {
+        err_set(&why, ERR_STALE, "%s has not reported its VMs", m->from);
+        return hold_back(v, RECHECK_REFUSED, why.msg);
+    }
+    err_set(&why, ERR_UNAVAILABLE, "the hypervisor of %s is not responding", m->from);
+    return hold_back(v, m->type == PLAN_MIGRATE ? RECHECK_WAIT : RECHECK_REFUSED, why.msg);
 }
+
+/* In the checks below, `vm` is NULL if the source has reported that it lacks the VM, which may only
+ * just have arrived. The source then checks for itself. */
 
 /* A backup or another job on the VM ends by itself. The action waits for as long as its approvals
  * are valid, and uses up no attempts. */
-static int check_jobs(const struct drive *v, struct err *err)
+static int check_jobs(const struct drive *v, const Skein__VmDetail *vm, struct err *err)
 {
     static const char *const temporary[] = {"BACKUP",      "BLOCK_JOB",    "JOB_RUNS",
                                             "STALE_STATE", "STORAGE_HUNG", "UNKNOWN_VM_STATE"};
     const struct plan_move *m = v->i->move;
-    const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
     for (size_t i = 0; vm != NULL && i < vm->n_blockers; i++) {
         struct blocker b;
         blocker_read_vm(vm->blockers[i], m->vm, m->uuid, &b);
@@ -130,10 +140,11 @@ static int check_second_copy(const struct drive *v, struct err *err)
 }
 
 /* What the destination last reported about the paths that the VM's disks are copied to. */
-static int check_disks(const struct view *view, const struct plan_move *m, struct err *err)
+static int check_disks(const struct view *view, const struct plan_move *m,
+                       const Skein__VmDetail *vm, struct err *err)
 {
     const struct view_host *to = view_find(view, m->to);
-    const struct disk_move move = {view_vm_on(view, m->from, m->uuid), &m->how, m->to, m->map};
+    const struct disk_move move = {vm, &m->how, m->to, m->map};
     if (to == NULL || move.vm == NULL || (m->type != PLAN_MIGRATE && m->type != PLAN_COPY_STORAGE))
         return 0;
     if (shared_files_check_return(view, &move, err) < 0)
@@ -141,9 +152,10 @@ static int check_disks(const struct view *view, const struct plan_move *m, struc
     return disk_check_move(&move, to->capability, to->vms, to->n_vms, err);
 }
 
-static int check_approved_files(const struct view *view, const struct plan_move *m, struct err *err)
+static int check_approved_files(const struct plan_move *m, const Skein__VmDetail *vm,
+                                struct err *err)
 {
-    const struct disk_move move = {view_vm_on(view, m->from, m->uuid), &m->how, m->to, m->map};
+    const struct disk_move move = {vm, &m->how, m->to, m->map};
     if (m->type != PLAN_MIGRATE && m->type != PLAN_COPY_STORAGE)
         return 0;
     /* The source checks a VM whose disks are not known yet, and a manager copies disks itself. */
@@ -162,11 +174,10 @@ static void note_temporary(void *arg, const char *code, const char *message,
 
 /* A mount that hangs or a checksum that is being computed. The hosts refuse for any other reason
  * themselves, from newer facts. */
-static int check_storage(const struct drive *v, struct err *err)
+static int check_storage(const struct drive *v, const Skein__VmDetail *vm, struct err *err)
 {
     const struct plan_move *m = v->i->move;
     const struct view_host *to = view_find(v->view, m->to);
-    const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
     const struct view_host *from = view_find(v->view, m->from);
     *err = (struct err){0};
     if (to == NULL || vm == NULL || to->capability == NULL || vm->carried)
@@ -180,7 +191,7 @@ static int check_storage(const struct drive *v, struct err *err)
                                     .map = m->map};
     struct err disks, ignored;
     judge_pair(&pair, note_temporary, err, &ignored);
-    if (err->code == ERR_OK && v->i->permit == NULL && check_disks(v->view, m, &disks) < 0)
+    if (err->code == ERR_OK && v->i->permit == NULL && check_disks(v->view, m, vm, &disks) < 0)
         note_temporary(err, disks.cause, disks.msg, "");
     if (err->code == ERR_OK)
         disk_check_saving(&(struct disk_move){vm, &m->how, m->to, m->map}, to->capability, err);
@@ -188,18 +199,17 @@ static int check_storage(const struct drive *v, struct err *err)
 }
 
 /* The destination cannot see the VMs of other hosts that use its files. */
-static int check_replaced_disks(const struct drive *v, struct err *err)
+static int check_replaced_disks(const struct drive *v, const Skein__VmDetail *vm, struct err *err)
 {
     const struct plan_move *m = v->i->move;
-    const struct disk_move move = {view_vm_on(v->view, m->from, m->uuid), &m->how, m->to, m->map};
+    const struct disk_move move = {vm, &m->how, m->to, m->map};
     return shared_files_check_return(v->view, &move, err);
 }
 
 /* Returns true if the action would stop the VM or move its disks while a backup is running. */
-static bool disturbs_backup(const struct drive *v)
+static bool disturbs_backup(const struct drive *v, const Skein__VmDetail *vm)
 {
     const struct plan_move *m = v->i->move;
-    const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
     if (vm == NULL || (m->type != PLAN_COPY_STORAGE && !plan_move_stops(m)))
         return false;
     for (size_t i = 0; i < vm->n_blockers; i++)
@@ -347,17 +357,19 @@ bool driver_validate(const struct drive *v)
         if (why.code != ERR_OK)
             return hold_back_after_check(v, &why);
     }
-    if ((disturbs_backup(v) || plan_move_is_power(m)) && driver_action_busy(v))
+    const Skein__VmDetail *vm;
+    if (facts_find_vm(v->view, v->s, m, &vm) == TRI_UNKNOWN && m->type != PLAN_START)
+        return await_source_report(v);
+    if ((disturbs_backup(v, vm) || plan_move_is_power(m)) && driver_action_busy(v))
         return false;
-    if ((disturbs_backup(v) && check_jobs(v, &why) < 0) || check_other_plans(v, &why) < 0)
+    if ((disturbs_backup(v, vm) && check_jobs(v, vm, &why) < 0) || check_other_plans(v, &why) < 0)
         return hold_back_after_check(v, &why);
     if (wakes_hot_destination(v) && !hot_air_allows_wake(v))
         return false;
     if (verdicts_is_fallback(v->p->body, m) && !is_fallback_still_needed(v))
         return false;
     /* Waiting would not help, and a policy can plan again at once. */
-    if (!plan_item_live(v->i) && !driver_action_busy(v) &&
-        check_approved_files(v->view, m, &why) < 0) {
+    if (!plan_item_live(v->i) && !driver_action_busy(v) && check_approved_files(m, vm, &why) < 0) {
         driver_found_cause(v, SKEIN__ACTION_STATE__ACTION_CANCELLED, why.code, why.cause, why.msg,
                            "");
         return false;
@@ -370,9 +382,9 @@ bool driver_validate(const struct drive *v)
         !term_knows_fleet(v->driver->term, v->s, v->view) || verdicts_are_awaited(v))
         return false;
     if (m->type == PLAN_MIGRATE &&
-        (check_source_hypervisor(v, &why) < 0 || check_jobs(v, &why) < 0 ||
-         check_second_copy(v, &why) < 0 || check_storage(v, &why) < 0 ||
-         check_replaced_disks(v, &why) < 0 || driver_check_link(v, &why) < 0))
+        (check_jobs(v, vm, &why) < 0 || check_second_copy(v, &why) < 0 ||
+         check_storage(v, vm, &why) < 0 || check_replaced_disks(v, vm, &why) < 0 ||
+         driver_check_link(v, vm, &why) < 0))
         return hold_back_after_check(v, &why);
     /* The plan must not wait for the load to fall, because it would block the relief. */
     if (m->type == PLAN_STANDBY && check_departure(v, &why) < 0)
@@ -406,10 +418,12 @@ json_t *driver_objections(const struct driver *driver, const struct step *s,
     _cleanup_(freep) struct recheck_action *verdicts = verdicts_compute(driver, s, view, state, p);
     for (size_t i = 0; i < p->body->n_moves; i++) {
         struct err disks;
+        const Skein__VmDetail *vm;
+        facts_find_vm(view, s, &p->body->moves[i], &vm);
         if (verdicts[i].verdict == RECHECK_REFUSED)
             json_array_append_new(list, json_string(verdicts[i].message));
-        else if (check_disks(view, &p->body->moves[i], &disks) < 0 ||
-                 check_approved_files(view, &p->body->moves[i], &disks) < 0)
+        else if (check_disks(view, &p->body->moves[i], vm, &disks) < 0 ||
+                 check_approved_files(&p->body->moves[i], vm, &disks) < 0)
             json_array_append_new(list, json_string(disks.msg));
     }
     return list;

@@ -51,6 +51,12 @@ static bool has_started_late(const Skein__VmRecord *vm)
     return desired_get_turn(vm) == CLUSTER_TURN(NONE) && ha_vm_stops_with_cluster(vm);
 }
 
+static enum tri find_vm(const struct round *r, const Skein__VmRecord *vm,
+                        const Skein__VmDetail **ret)
+{
+    return reports_find_vm(view_find(r->view, vm->host), r->s, vm->uuid, REPORTS_ANY_TIME, ret);
+}
+
 /* Returns {name or UUID: true} for each VM that a running VM depends on (tag ha.after). */
 static json_t *list_needed(const struct round *r, Skein__VmRecord *const *vms, size_t n)
 {
@@ -59,8 +65,8 @@ static json_t *list_needed(const struct round *r, Skein__VmRecord *const *vms, s
         bool stops = desired_get_turn(vms[i]) != CLUSTER_TURN(NONE) || has_started_late(vms[i]);
         if (!stops || !is_seen_running(r, vms[i]))
             continue;
-        const Skein__VmDetail *vm = view_vm_on(r->view, vms[i]->host, vms[i]->uuid);
-        if (vm == NULL || shutdown_proof_has_crashed(vms[i], vms[i]->host))
+        const Skein__VmDetail *vm = NULL;
+        if (find_vm(r, vms[i], &vm) != TRI_YES || shutdown_proof_has_crashed(vms[i], vms[i]->host))
             continue;
         _cleanup_json_ json_t *order =
             start_order_describe(r->d->planning->start_order, r->state, vm);
@@ -109,10 +115,12 @@ static bool may_start(const struct round *r, const Skein__VmRecord *vm)
 {
     const struct start_order_context c = {r->d->planning->start_order, r->s, r->view, r->state,
                                           state_vm_starts_with_cluster};
-    const Skein__VmDetail *detail = view_vm_on(r->view, vm->host, vm->uuid);
+    const Skein__VmDetail *detail = NULL;
     struct err why;
-    return vm->protect || detail == NULL ||
-           start_order_check_dependencies_ready(&c, vm, detail, &why) == 0;
+    enum tri is_defined = find_vm(r, vm, &detail);
+    if (vm->protect || is_defined == TRI_NO)
+        return true;
+    return is_defined == TRI_YES && start_order_check_dependencies_ready(&c, vm, detail, &why) == 0;
 }
 
 static enum start_host judge_host(const struct round *r, const Skein__VmRecord *vm)

@@ -81,7 +81,8 @@ static void the_next_migration_waits_for_progress_not_for_time(void **state _unu
     WITH_WORLD(1);
     start_first_migration(&w, 520)->local_disk_mib = 500;
     w.now += 10 * MINUTE;
-    report(&w, 0, 2000, 426, 1574); /* 1,500 MiB of the disk are holes */
+    w.voters[0].conf.stale_after = 20 * MINUTE; /* the hosts send no reports here */
+    report(&w, 0, 2000, 426, 1574);             /* 1,500 MiB of the disk are holes */
     assert_false(may_start(&w, 1));
     report(&w, 0, 2000, 427, 1573);
     assert_true(may_start(&w, 1));
