@@ -154,10 +154,13 @@ static bool has_running_action(const struct sim *s, int vm)
     return false;
 }
 
-/* A plan for only the other VMs would be small enough to evade the user's approval rule. */
+/* A plan for only the other VMs would be small enough to evade the user's approval rule, which
+ * the voters of 0.7.0 cannot apply to it. */
 static bool would_evade_size_rule(const struct sim *s, const struct all_work *work)
 {
     int source = ha_running_on(s, work->vm), n_own = 0, n_claimed = 0;
+    if (state_cluster_version(s->witness) >= CLUSTER_VERSION_0_8)
+        return false;
     if (work->plan != NULL || source < 0 || has_running_action(s, work->vm))
         return false;
     for (int vm = 0; vm < s->n_vms; vm++) {

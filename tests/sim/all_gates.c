@@ -209,7 +209,10 @@ static bool delays_plan(const struct sim *s, const struct gate_rule *rule, const
 {
     if (!selects_class(rule, p->body->class) || !selects_plan(s, rule, p))
         return false;
-    if (p->body->n_moves < rule->min_actions)
+    /* The VMs that other plans claimed when the plan was made count too. */
+    _cleanup_(freep) char *by_size = xasprintf(GATE_BY_SIZE "%s", rule->name);
+    if (p->body->n_moves < rule->min_actions &&
+        !texts_contain_n(p->put->gates, p->put->n_gates, by_size))
         return false;
     return is_closed(s, rule, p) || is_in_notice_period(s, rule, p) ||
            awaits_canary(s, rule, p, item);

@@ -185,26 +185,31 @@ static size_t count_omitted_vms(const struct arbiter *a, const struct plan_body 
     return json_object_size(omitted);
 }
 
+bool proposal_reaches_size_with_claims(const struct arbiter *a, const struct plan_body *body,
+                                       const struct gate_rule *rule)
+{
+    /* The user has signed a request for exactly these VMs. */
+    if (work_of(body)->approval != APPROVAL_USER || body->n_moves >= rule->min_actions)
+        return false;
+    struct gate_rule at_any_size = *rule;
+    at_any_size.min_actions = 0;
+    at_any_size.n_tags = at_any_size.n_host_tags = 0;
+    return gate_rule_concerns(&at_any_size, body, NULL) &&
+           body->n_moves + count_omitted_vms(a, body) >= rule->min_actions;
+}
+
 int proposal_check_size_rules(const struct arbiter *a, const struct plan_body *body,
                               struct err *err)
 {
     const struct gate_rules *rules = state_gates(a->state);
-    /* The user has signed a request for exactly these VMs. */
-    if (rules == NULL || work_of(body)->approval != APPROVAL_USER)
+    if (rules == NULL || state_cluster_version(a->state) >= CLUSTER_VERSION_0_8)
         return 0;
-    for (const struct gate_rule *rule = rules->rules; rule < rules->rules + rules->n; rule++) {
-        /* The omitted VMs may have the rule's tags. */
-        struct gate_rule at_any_size = *rule;
-        at_any_size.min_actions = 0;
-        at_any_size.n_tags = at_any_size.n_host_tags = 0;
-        if (body->n_moves >= rule->min_actions || !gate_rule_concerns(&at_any_size, body, NULL))
-            continue;
-        if (body->n_moves + count_omitted_vms(a, body) >= rule->min_actions)
+    for (const struct gate_rule *rule = rules->rules; rule < rules->rules + rules->n; rule++)
+        if (proposal_reaches_size_with_claims(a, body, rule))
             return err_set(err, ERR_CONFLICT,
                            "waiting for the VMs that another plan is moving, because they decide "
                            "whether approval rule %s applies",
                            rule->name);
-    }
     return 0;
 }
 

@@ -24,7 +24,11 @@ struct planning_terms proposal_get_first_terms(const struct arbiter *a, const ch
 /* Judges a proposal that was planned with *terms. Sets *why unless the proposal is accepted. */
 enum proposal_verdict proposal_judge(const struct arbiter *a, const struct plan_body *body,
                                      struct planning_terms *terms, struct err *why);
-/* Returns ERR_CONFLICT if the plan is below a rule's min_actions only because of claimed VMs. */
+/* Returns true if the plan is below the rule's min_actions only because of claimed VMs. The rule
+ * then applies to it (GATE_BY_SIZE). Ignores the rule's tags. */
+bool proposal_reaches_size_with_claims(const struct arbiter *a, const struct plan_body *body,
+                                       const struct gate_rule *rule);
+/* Returns ERR_CONFLICT for such a plan in a cluster of version 0.7, whose voters cannot do that. */
 int proposal_check_size_rules(const struct arbiter *a, const struct plan_body *body,
                               struct err *err);
 /* Returns ERR_CONFLICT if a plan that awaits approval has to give way to another plan. */

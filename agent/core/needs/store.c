@@ -1,6 +1,7 @@
 /* store.c - the one way in which a new plan enters the replicated state. */
 #include <stdio.h>
 
+#include "agent/core/arbiter/proposal.h"
 #include "agent/core/ha/signed.h"
 #include "agent/core/needs/needs.h"
 #include "agent/core/needs/room.h"
@@ -79,21 +80,24 @@ static bool is_tagged(const struct gate_rule *rule, const struct state *state,
             tags_host_matches(settings, rule, move->to, to != NULL ? to->capability : NULL));
 }
 
-/* The names (borrowed) of gate rules that the tags of a plan's VMs and hosts bring in; to be freed.
- * The voters take the planner's word for it; source and destination look for themselves. */
-static char **tag_gates(const struct state *state, const struct view *view,
-                        const struct plan_body *body, size_t *ret_n)
+/* The names of the gate rules that the tags of a plan's VMs and hosts, or the claims of other
+ * plans, bring in. Free each name and the list. The voters take the planner's word for it; source
+ * and destination look at the tags for themselves. */
+static char **tag_gates(const struct arbiter *a, const struct plan_body *body, size_t *ret_n)
 {
-    const struct gate_rules *rules = state_gates(state);
+    const struct gate_rules *rules = state_gates(a->state);
     char **names = xcalloc(rules != NULL ? rules->n : 0, sizeof *names);
     *ret_n = 0;
     for (size_t i = 0; rules != NULL && i < rules->n; i++) {
         const struct gate_rule *r = &rules->rules[i];
         bool tagged = false;
         for (size_t k = 0; r->n_tags + r->n_host_tags > 0 && !tagged && k < body->n_moves; k++)
-            tagged = is_tagged(r, state, view, &body->moves[k]);
-        if (tagged)
-            names[(*ret_n)++] = r->name;
+            tagged = is_tagged(r, a->state, a->view, &body->moves[k]);
+        bool matches = tagged || r->n_tags + r->n_host_tags == 0;
+        if (matches && proposal_reaches_size_with_claims(a, body, r))
+            names[(*ret_n)++] = xasprintf(GATE_BY_SIZE "%s", r->name);
+        else if (tagged)
+            names[(*ret_n)++] = xstrdup(r->name);
     }
     return names;
 }
@@ -141,8 +145,7 @@ int needs_store_plan(struct needs *needs, struct step *s, const struct view *vie
                    (body->patience > 0 ? body->patience : needs->term->conf->plan_lifetime));
     put.author = (char *)(uintptr_t)origin->author;
     put.request = (char *)(uintptr_t)origin->request;
-    _cleanup_(freep) char **gates = tag_gates(state, view, body, &put.n_gates);
-    put.gates = gates;
+    put.gates = tag_gates(&a, body, &put.n_gates);
     put.has_four_eyes = put.four_eyes = 1;
     put.has_one_person = put.one_person = 1;
     if (answer->health != NULL && strlen(answer->health) <= CODEC_TEXT_MAX)
@@ -150,6 +153,9 @@ int needs_store_plan(struct needs *needs, struct step *s, const struct view *vie
     planning_keep_snapshot(needs->planning, s, q);
     add_origins(state, body, &put);
     struct proposal *p = term_propose(needs->term, s, origin->key, LEADER_ENTRY(PLAN, plan, &put));
+    for (size_t i = 0; i < put.n_gates; i++)
+        free(put.gates[i]);
+    free(put.gates);
     codec_free_message_list(put.origins, put.n_origins);
     if (origin->request != NULL)
         snprintf(p->request, sizeof p->request, "%s", origin->request);

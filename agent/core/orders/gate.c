@@ -337,14 +337,25 @@ static bool brings_tags(const struct gate_rule *rule, const struct gate_facts *f
            tags_host_matches(NULL, rule, NULL, facts->host);
 }
 
+static bool is_brought_by_size(const struct gate_rule *rule, const struct gate_facts *facts)
+{
+    for (size_t i = 0; facts != NULL && i < facts->n_rules; i++)
+        if (starts_with(facts->rules[i], GATE_BY_SIZE) &&
+            strcmp(facts->rules[i] + strlen(GATE_BY_SIZE), rule->name) == 0)
+            return true;
+    return false;
+}
+
 bool gate_rule_concerns(const struct gate_rule *rule, const struct plan_body *body,
                         const struct gate_facts *facts)
 {
     if (rule->classes == NULL && plan_class_never_waits(body->class))
         return false; /* only a rule that names this class delays a restart or a wake-up */
-    return !rule->asked && gate_rule_names_class(rule, body->class) &&
-           body->n_moves >= rule->min_actions && names_a_host(rule, body) &&
-           brings_tags(rule, facts);
+    if (rule->asked || !gate_rule_names_class(rule, body->class) || !names_a_host(rule, body))
+        return false;
+    if (body->n_moves < rule->min_actions)
+        return is_brought_by_size(rule, facts);
+    return brings_tags(rule, facts);
 }
 
 static bool is_yes(const struct gate_rule *rule, const struct gate_vote *v)

@@ -98,6 +98,10 @@ struct gate_verdict {
     bool has_threshold; /* enough admins for the roster have requested or approved the plan */
 };
 
+/* Precedes a name in gate_facts.rules if the plan has the rule's tags, and reaches its min_actions
+ * together with the VMs that other plans claim. */
+#define GATE_BY_SIZE "size:"
+
 /* What gate rules ask about VMs and hosts, which a body does not say. */
 struct gate_facts {
     const Skein__VmDetail *vm;         /* whoever acts: its move's VM as it is; NULL: not known */
