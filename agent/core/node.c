@@ -101,6 +101,11 @@ bool node_get_ha_enable_command_from_leader(const struct node *node, const Skein
     return reporter_is_synced(node->reporter) && reporter_consent_problem(node->reporter) == NULL;
 }
 
+const char *node_get_boot_gate_denial(const struct node *node)
+{
+    return start_gate_get_boot_denial(node->gate);
+}
+
 bool node_vm_inventory_is_synced(const struct node *node)
 {
     return reporter_is_synced(node->reporter);

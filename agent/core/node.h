@@ -53,6 +53,7 @@ const Skein__Vote *node_get_ha_enable_command(const struct node *node);
 /* Gets the command that enabled HA, as the leader last reported it. Returns false before the first
  * report, and if this host rejects the signature. */
 bool node_get_ha_enable_command_from_leader(const struct node *node, const Skein__Vote **ret);
+const char *node_get_boot_gate_denial(const struct node *node); /* see start_gate.h */
 void node_hosts_take(struct node *node, const json_t *hosts);
 /* Records the version that a peer has named. Call it after the peer's EVENT_PEER_UP. */
 void node_set_peer_version(struct node *node, const char *host, const char *version);

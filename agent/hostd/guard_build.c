@@ -61,6 +61,7 @@ int guard_require_recent_shutdown(struct check *c, struct err *err)
     if (age < 0 || age > SHUTDOWN_REPEAT_MS)
         return err_set(err, ERR_EXPIRED, "the approved shutdown of VM %s is over",
                        c->grant.move.vm);
+    c->job->move.run = c->asked->move.run;
     return 0;
 }
 

@@ -85,7 +85,7 @@ static bool is_drain(const struct plan_body *body)
 
 /* No signature approves a plan of the class "start", so it may concern only a VM that was shut down
  * with an approval. An arriving definition proves itself, because its source has checked that.
- * A VM that was running when this host went down may also start here again, as it is defined. */
+ * A VM that has crashed, or was running when this host went down, may also start here again. */
 static int check_stopped(const struct check *c, const struct plan_move *move, struct err *err)
 {
     bool arrives = move->type == PLAN_MIGRATE && strcmp(move->to, c->guard->conf.host) == 0;

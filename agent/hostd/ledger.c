@@ -17,6 +17,7 @@
 #define PERMANENT "kept-"
 #define TEMPORARY "tmp-"
 #define CONSENT PERMANENT "consent"
+#define CRASHED "crashed" /* in place of a VM's boot */
 #define RUNNING PERMANENT "running"
 /* An hourly limit covers only 55 minutes, as the agent counts actions earlier than skein-hostd. */
 #define HOURLY_WINDOW_MS (55 * 60000)
@@ -234,7 +235,9 @@ void ledger_note_running_vms(const char *directory, const Skein__HostDetail *see
         json_t *last = json_object_get(before, vm->uuid);
         if (vm->has_state && vm->state != SKEIN__VM_STATE__VM_STOPPED)
             json_object_set(after, vm->uuid, this_boot);
-        else if (last != NULL && (!vm->has_state || vm->crashed || !json_equal(last, this_boot)))
+        else if (last != NULL && vm->crashed)
+            json_object_set_new(after, vm->uuid, json_string(CRASHED));
+        else if (last != NULL && (!vm->has_state || !json_equal(last, this_boot)))
             json_object_set(after, vm->uuid, last);
     }
     if (json_equal(before, after))
@@ -249,7 +252,9 @@ bool ledger_was_vm_interrupted(const char *directory, const char *uuid, uint64_t
 {
     _cleanup_json_ json_t *vms = read_running_vms(directory);
     const char *last = json_string_value(json_object_get(vms, uuid));
-    return last != NULL && strtoull(last, NULL, 16) != boot;
+    if (last == NULL)
+        return false;
+    return strcmp(last, CRASHED) == 0 || strtoull(last, NULL, 16) != boot;
 }
 
 void ledger_delete_expired(const char *directory)

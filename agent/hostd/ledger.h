@@ -65,7 +65,7 @@ bool ledger_is_vm_stopped(const char *directory, const char *uuid);
 
 /* Takes an observation of the boot `boot`. */
 void ledger_note_running_vms(const char *directory, const Skein__HostDetail *seen, uint64_t boot);
-/* Returns true if the VM was running when an earlier boot than `boot` ended. */
+/* Returns true if the VM has crashed, or was running when an earlier boot than `boot` ended. */
 bool ledger_was_vm_interrupted(const char *directory, const char *uuid, uint64_t boot);
 
 /* Deletes the temporary entries whose signatures have long expired. */

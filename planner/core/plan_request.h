@@ -36,7 +36,7 @@
     /* The leader's own wake-up of these hosts, or of those that the saturated hosts need. */      \
     X(WAKE, "wake", "hosts saturated unreliable booting ignored reason", "hosts")                  \
     /* The leader's own start of shut-off VMs that should run. */                                  \
-    X(START, "start", "vms interrupted class reason", "vms")                                       \
+    X(START, "start", "vms interrupted booting class reason", "vms")                               \
     /* The next wave of a site drain. A preview covers all remaining waves. */                     \
     X(WAVE, "wave", "order shut_off class reason", "order")                                        \
     /* The next hosts of a rolling update. A preview covers all remaining hosts. */                \

@@ -147,11 +147,11 @@ static bool is_cool_enough(const struct sim *s, const struct all_work *work, int
     return all_room_is_cool(&room);
 }
 
-/* A migration replaces an old definition (docs/reference/vm-inventory.md). */
+/* A migration or a restart replaces an old definition (docs/reference/vm-inventory.md). */
 static bool has_copy_in_the_way(const struct sim *s, int vm, int host)
 {
     const struct dom *dom = &s->doms[host][vm];
-    return dom->present && (dom->state != SKEIN__VM_STATE__VM_STOPPED || ha_running_on(s, vm) < 0);
+    return dom->present && dom->state != SKEIN__VM_STATE__VM_STOPPED;
 }
 
 /* Judges everything but the host's power, its capacity and the placement rules. */
@@ -195,19 +195,32 @@ static bool can_wake_for(const struct sim *s, const struct all_work *work, int h
     const Skein__HostPower *record = state_power(s->witness, s->hosts[host].name);
     if (record == NULL || !record->asleep || record->proof_ms == 0 || all_is_removed(s, host))
         return false;
+    if (s->days->hosts[host].is_booting)
+        return false;
     if (s->days->hosts[host].bmc != DAYS_BMC_WORKS || all_is_frozen(s))
         return false;
-    for (int i = 0; i < s->n_hosts; i++)
-        if (s->days->hosts[i].is_booting)
-            return false;
     return all_room_is_cool(all_get_room(s, host)) && !has_unfinished_wake(s, host);
+}
+
+/* Work waits for a booting host that can serve it, rather than for the boot of a further one. */
+static bool awaits_boot(const struct sim *s, const struct all_work *work, int source)
+{
+    for (int i = 0; i < s->n_hosts; i++) {
+        if (!s->days->hosts[i].is_booting || all_is_remote(s, i) != all_is_remote(s, source))
+            continue;
+        if (fits(s, work, i))
+            return true;
+    }
+    return false;
 }
 
 static bool is_available(const struct sim *s, const struct all_work *work, int source, int host)
 {
     if (all_is_remote(s, host) != all_is_remote(s, source))
         return false;
-    return all_is_well(s, host) || can_wake_for(s, work, host);
+    if (all_is_well(s, host))
+        return true;
+    return can_wake_for(s, work, host) && !awaits_boot(s, work, source);
 }
 
 /* ---- several VMs together ---- */

@@ -89,6 +89,7 @@ static void drill_fails_without_quorum(struct sim *s)
 /* Without high availability, a host gets back the VMs that it was running, and no others. */
 static void returning_host_gets_its_vms(struct sim *s)
 {
+    disable_crash_restarts(s);
     ha_kill_vm(s, 1);
     EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_VMS_DOWN"));
     ha_power_off(s, &s->hosts[HV4], MINUTE);
@@ -114,6 +115,7 @@ static void down_vm_leaves_removed_host(struct sim *s)
 /* The destination receives the VM's record while its latest list of VMs still lacks the VM. */
 static void crashed_vm_arrives_unlisted(struct sim *s)
 {
+    disable_crash_restarts(s);
     ha_kill_vm(s, 0);
     EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_VMS_DOWN"));
     request_offline_migration(s, 0, HV1);
@@ -590,11 +592,22 @@ static void drain_twice_and_restore(struct sim *s)
     send_for_hosts(s, "restore", HV4);
 }
 
-static void return_waits_for_claimed_vms(struct sim *s)
+static bool has_restore_under_size_rule(const struct sim *s)
+{
+    FOR_EACH_PLAN (p, s->witness) {
+        const struct gate_facts facts = {.rules = p->put->gates, .n_rules = p->put->n_gates};
+        if (text_is(p->body->class, "restore") && p->body->n_moves == 1)
+            return gate_rule_concerns(state_gates(s->witness)->rules, p->body, &facts);
+    }
+    return false;
+}
+
+/* The VM that no plan claims returns at once, and the rule for large plans applies to its plan. */
+static void return_counts_claimed_vms(struct sim *s)
 {
     drain_twice_and_restore(s);
-    run_for(s, 90000);
-    EXPECT(s, all_count_vms(s, HV4) == 0 && has_progress(s, "restore hv4", "claimed"));
+    EXPECT_WITHIN(s, MINUTE, all_count_vms(s, HV4) == 1);
+    EXPECT(s, has_restore_under_size_rule(s));
     EXPECT_WITHIN(s, 13 * MINUTE, all_count_vms(s, HV4) == 3);
 }
 
@@ -838,7 +851,7 @@ static const struct all_scenario scenarios[] = {
     {"restore-names-deleted-vm", 4, "ha", "4", .play = restore_names_deleted_vm},
     {"restore-waits-for-down-vm", 4, "", "1", .play = restore_waits_for_down_vm},
     {"return-waits-behind-another", 4, "", "14", .play = return_waits_behind_another},
-    {"return-waits-for-claimed-vms", 5, "", "444", .play = return_waits_for_claimed_vms,
+    {"return-counts-claimed-vms", 5, "", "444", .play = return_counts_claimed_vms,
      .arrange = soak_large_plans},
     {"return-ignores-other-claims", 5, "", "1114", .play = return_ignores_other_claims,
      .arrange = soak_large_plans},
@@ -862,11 +875,19 @@ static const struct all_scenario scenarios[] = {
 
 const struct all_scenario *all_scenario_at(size_t i)
 {
-    static const struct all_scenario *const lists[] = {
-        all_voter_scenarios,   all_disk_scenarios,     all_unattended_scenarios,
-        all_copy_scenarios,    all_policy_scenarios,   all_cooling_scenarios,
-        all_cluster_scenarios, all_fallback_scenarios, all_rule_scenarios,
-        all_upgrade_scenarios, all_rival_scenarios,    scenarios};
+    static const struct all_scenario *const lists[] = {all_voter_scenarios,
+                                                       all_disk_scenarios,
+                                                       all_unattended_scenarios,
+                                                       all_copy_scenarios,
+                                                       all_policy_scenarios,
+                                                       all_cooling_scenarios,
+                                                       all_cluster_scenarios,
+                                                       all_fallback_scenarios,
+                                                       all_rule_scenarios,
+                                                       all_upgrade_scenarios,
+                                                       all_rival_scenarios,
+                                                       all_start_scenarios,
+                                                       scenarios};
     for (size_t k = 0; k < ARRAY_SIZE(lists); k++)
         for (const struct all_scenario *scenario = lists[k]; scenario->name != NULL; scenario++)
             if (i-- == 0)

@@ -82,6 +82,7 @@ static void vm_moves_offline_beside_former_host(struct sim *s)
 /* Some of the starts get their permit before the source reports that the VM is gone. */
 static void down_vms_fail_to_start_elsewhere(struct sim *s)
 {
+    disable_crash_restarts(s);
     s->faults = true;
     s->ha->start_failures = 100000;
     for (int vm = 0; vm < s->n_vms; vm++)

@@ -224,6 +224,7 @@ static void updated_host_dies_with_vm(struct sim *s)
 /* The finding about the crashed VM must name the other VM too, which T8 checks. */
 static void host_with_crashed_vm_dies(struct sim *s)
 {
+    disable_crash_restarts(s);
     ha_kill_vm(s, 0);
     EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_VMS_DOWN"));
     ha_power_off(s, &s->hosts[HV4], 5 * MINUTE);

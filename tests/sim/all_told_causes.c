@@ -127,8 +127,8 @@ static bool has_rival_plan(const struct sim *s, const struct told_work *work, in
     FOR_EACH_PLAN (p, s->witness) {
         if (!all_plan_is_open(p) || all_get_priority(p->body) < own)
             continue;
-        /* The VMs that drains have stopped start with one plan at a time. */
-        if (is_restore && text_is(p->body->class, "start"))
+        /* A host that boots for the start of stopped VMs may take those of any drain. */
+        if (is_restore && text_is(p->body->class, "start") && p->body->has_wake)
             return true;
         if (host < 0)
             continue;

@@ -337,6 +337,7 @@ static void forget(struct sim *s, int host, int vm, enum hv_forget what, struct 
         err_set(err, ERR_NOT_FOUND, "the domain is not defined");
     else if (s->migrations[vm].active || is_starting(s, host, vm) ||
              (what == HV_FORGET_DEFINITION && is_active(&d)) ||
+             what == HV_FORGET_LATE_COPY || /* invariant H1 allows no such copy */
              (what == HV_FORGET_PANIC && !has_panicked) ||
              (what == HV_FORGET_MIGRATION && (is_whole || has_panicked || !is_active(&d))))
         err_set(err, ERR_CONFLICT, "the domain is in another state");

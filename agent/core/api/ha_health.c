@@ -3,6 +3,8 @@
 #include "agent/core/api/dead_host.h"
 #include "agent/core/api/ha.h"
 #include "agent/core/api/metrics.h"
+#include "agent/core/api/should_run.h"
+#include "agent/core/api/vm_lists.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/ha/protection.h"
 #include "agent/core/ha/whole.h"
@@ -14,37 +16,6 @@
 #include "proto/json_read.h"
 
 #define FIRST_REPORT_MS 20000 /* from the start of an agent until the inventory has its VMs */
-#define NAMED_VMS 10          /* in one finding */
-
-/* The first names of a set of VMs, for one line. */
-struct names {
-    struct buf text;
-    size_t n;
-};
-
-static void names_add(struct names *names, const Skein__VmRecord *vm)
-{
-    if (names->n++ < NAMED_VMS)
-        buf_addf(&names->text, "%s%s", names->n > 1 ? ", " : "", vm->name);
-}
-
-/* Call it once, after the last name. */
-static const char *names_text(struct names *names)
-{
-    if (names->n > NAMED_VMS)
-        buf_addf(&names->text, " and %zu more", names->n - NAMED_VMS);
-    return names->text.data != NULL ? names->text.data : "";
-}
-
-static void names_done(struct names *names)
-{
-    buf_done(&names->text);
-}
-
-static const char *vms_word(size_t n)
-{
-    return n == 1 ? "VM" : "VMs";
-}
 
 static json_t *find_finding(const json_t *health, enum check check, const char *host)
 {
@@ -62,20 +33,20 @@ static void name_vms_of_silent_hosts(const struct ha *ha, json_t *health)
 {
     JSON_EACH (finding, health) {
         const char *host = json_string_value(json_object_get(finding, "about"));
-        _cleanup_(names_done) struct names names = {0};
+        _cleanup_(vm_names_done) struct vm_names names = {0};
         if (strcmp(text_at(finding, "code"), health_check(CHECK_HOST_SILENT)->code) != 0)
             continue;
         Skein__VmRecord *const *vms = NULL;
         size_t n_vms = ha_vms_of(ha, host, &vms);
         for (size_t i = 0; i < n_vms; i++)
             if (vms[i]->state == HA_RECORD(RUNNING) && strcmp(vms[i]->host, host) == 0)
-                names_add(&names, vms[i]);
+                vm_names_add(&names, vms[i]);
         if (names.n == 0)
             continue;
         json_object_set_new(finding, "message",
                             json_sprintf("%s; it was running %zu %s: %s",
-                                         text_at(finding, "message"), names.n, vms_word(names.n),
-                                         names_text(&names)));
+                                         text_at(finding, "message"), names.n,
+                                         vm_lists_noun(names.n), vm_names_text(&names)));
         json_object_set_new(finding, "vms", json_integer((json_int_t)names.n));
     }
 }
@@ -123,7 +94,7 @@ static void check_returned_host(const struct api_context *c, const Skein__HostRe
 /* Returns the number of protected VMs that wait for a proof. */
 static size_t check_loss(const struct api_context *c, const Skein__HostRecord *h, json_t *health)
 {
-    _cleanup_(names_done) struct names names = {0};
+    _cleanup_(vm_names_done) struct vm_names names = {0};
     const struct view_host *seen = view_find(c->view, h->host);
     if (!remembered_host(seen, c->step->conf)) /* the host is reachable again */
         return 0;
@@ -131,14 +102,14 @@ static size_t check_loss(const struct api_context *c, const Skein__HostRecord *h
     size_t n_vms = ha_vms_of(state_ha(c->state), h->host, &vms);
     for (size_t i = 0; i < n_vms; i++)
         if (vms[i]->protect && ha_holder(vms[i], h->host) != NULL)
-            names_add(&names, vms[i]);
+            vm_names_add(&names, vms[i]);
     if (names.n == 0)
         return 0;
     json_t *message = json_sprintf(
         "%s is unreachable%s, and %zu protected %s cannot be restarted without proof that the host "
         "is off: %s",
         h->host, view_agent_was_stopped(seen) ? " since its agent was stopped" : "", names.n,
-        vms_word(names.n), names_text(&names));
+        vm_lists_noun(names.n), vm_names_text(&names));
     json_t *finding = health_finding(CHECK_HOST_LOST, h->host, message);
     if (view_agent_was_stopped(seen))
         json_object_set_new(finding, "agent_stopped", json_true());
@@ -148,52 +119,6 @@ static size_t check_loss(const struct api_context *c, const Skein__HostRecord *h
 }
 
 /* ---- VMs that are down ---- */
-
-static int by_host_and_name(const void *a, const void *b)
-{
-    const Skein__VmRecord *x = *(Skein__VmRecord *const *)a, *y = *(Skein__VmRecord *const *)b;
-    int order = strcmp(x->host, y->host);
-    return order != 0 ? order : strcmp(x->name, y->name);
-}
-
-/* One finding for the n VMs of one host. */
-static void check_down_on_host(const struct api_context *c, Skein__VmRecord *const *vms, size_t n,
-                               json_t *health)
-{
-    _cleanup_(names_done) struct names names = {0};
-    struct err waits = {0}, err;
-    size_t crashed = 0, missing = 0, restarting = 0;
-    for (size_t i = 0; i < n; i++) {
-        bool is_waiting = api_ha_restart_is_blocked(c, vms[i], &err);
-        names_add(&names, vms[i]);
-        if (vms[i]->missing)
-            missing++;
-        else
-            crashed += vms[i]->state == HA_RECORD(CRASHED) && !ha_vm_is_missing(vms[i]);
-        restarting += vms[i]->protect && !is_waiting;
-        if (is_waiting && waits.code == ERR_OK)
-            waits = err;
-    }
-    _cleanup_(buf_done) struct buf text = {0};
-    buf_addf(&text, "%zu %s that ran on %s %s down: %s", n, vms_word(n), vms[0]->host,
-             n == 1 ? "is" : "are", names_text(&names));
-    if (crashed > 0)
-        buf_addf(&text, "; %zu crashed", crashed);
-    if (missing > 0)
-        buf_addf(&text,
-                 "; %zu no longer defined on any host (if a VM was deleted or has left the "
-                 "cluster, run: skein ha acknowledge VM)",
-                 missing);
-    /* Only the leader knows whether the VMs can restart, so other hosts do not promise it. */
-    if (restarting > 0 && (c->duty == NULL || !leader_leads(c->duty)))
-        buf_addf(&text, "; %zu not restarted yet (see skein ha status)", restarting);
-    else if (restarting > 0)
-        buf_addf(&text, "; Skein is restarting %zu (see skein ha status)", restarting);
-    if (waits.code != ERR_OK)
-        buf_addf(&text, "; %s", waits.msg);
-    api_add_finding(health, CHECK_VMS_DOWN, vms[0]->host, api_text(text.data));
-    health_set_extent(health, n);
-}
 
 /* Maintenance mode and a rolling update excuse the silence of a host, but not that of the VMs that
  * it was running. They join the host's finding if other VMs are already known to be down. */
@@ -206,7 +131,7 @@ static void check_vms_in_maintenance(const struct api_context *c, const char *ho
         return;
     if (seen == NULL || !remembered_host(seen, c->step->conf))
         return;
-    _cleanup_(names_done) struct names names = {0};
+    _cleanup_(vm_names_done) struct vm_names names = {0};
     Skein__VmRecord *const *vms = NULL;
     size_t n_vms = ha_vms_of(state_ha(c->state), host, &vms);
     for (size_t i = 0; i < n_vms; i++) {
@@ -214,14 +139,14 @@ static void check_vms_in_maintenance(const struct api_context *c, const char *ho
         if (vms[i]->protect || text_is(vms[i]->obstacle, HA_OBSTACLE_MANAGED))
             continue;
         if (vms[i]->state == HA_RECORD(RUNNING) && text_is(vms[i]->host, host))
-            names_add(&names, vms[i]);
+            vm_names_add(&names, vms[i]);
     }
     if (names.n == 0)
         return;
     json_t *message = json_sprintf(
         "%zu %s that ran on %s may be down, because the host is %s and unreachable: %s", names.n,
-        vms_word(names.n), host, is_in_maintenance ? "in maintenance" : "being updated",
-        names_text(&names));
+        vm_lists_noun(names.n), host, is_in_maintenance ? "in maintenance" : "being updated",
+        vm_names_text(&names));
     json_t *finding = find_finding(health, CHECK_VMS_DOWN, host);
     if (finding == NULL) {
         finding = health_finding(CHECK_VMS_DOWN, host, message);
@@ -252,16 +177,16 @@ static void check_faults_on_host(const struct api_context *c, Skein__VmRecord *c
     if (remembered_host(view_find(c->view, host), c->step->conf))
         return;
     for (size_t k = 0; k < ARRAY_SIZE(kinds); k++) {
-        _cleanup_(names_done) struct names names = {0};
+        _cleanup_(vm_names_done) struct vm_names names = {0};
         for (size_t i = 0; i < n; i++)
             if (ha_get_vm_fault(vms[i]) == kinds[k].fault &&
                 vms[i]->state != HA_RECORD(INTERRUPTED))
-                names_add(&names, vms[i]);
+                vm_names_add(&names, vms[i]);
         if (names.n == 0)
             continue;
         json_t *message =
-            json_sprintf("%zu %s on %s %s %s: %s", names.n, vms_word(names.n), host,
-                         names.n == 1 ? "is" : "are", kinds[k].text, names_text(&names));
+            json_sprintf("%zu %s on %s %s %s: %s", names.n, vm_lists_noun(names.n), host,
+                         names.n == 1 ? "is" : "are", kinds[k].text, vm_names_text(&names));
         api_add_finding(health, kinds[k].check, host, message);
         health_set_extent(health, names.n);
     }
@@ -277,18 +202,18 @@ static void check_start_on_host(const struct api_context *c, const char *host, j
     if (n == 0)
         return;
     _cleanup_(freep) Skein__VmRecord **vms = xmemdup(listed, n * sizeof(Skein__VmRecord *));
-    qsort(vms, n, sizeof(Skein__VmRecord *), by_host_and_name);
-    _cleanup_(names_done) struct names names = {0};
+    vm_lists_sort(vms, n);
+    _cleanup_(vm_names_done) struct vm_names names = {0};
     for (size_t i = 0; i < n; i++)
         if (state_vm_starts_with_cluster(c->state, vms[i]) && !desired_awaits_recovery(vms[i]) &&
             text_is(start_hosts_find_needed(vms[i]), host))
-            names_add(&names, vms[i]);
+            vm_names_add(&names, vms[i]);
     if (names.n == 0)
         return;
     json_t *finding =
         health_finding(CHECK_START_WAITS, host,
                        json_sprintf("the cluster start waits for %s to start %zu %s: %s", host,
-                                    names.n, vms_word(names.n), names_text(&names)));
+                                    names.n, vm_lists_noun(names.n), vm_names_text(&names)));
     if (host_record_phase(state_power(c->state, host)) == HOST_PHASE(STANDBY))
         json_object_set_new(finding, "remedy",
                             json_sprintf("run: %s", SHELL("skein host wake %s", host)));
@@ -296,39 +221,17 @@ static void check_start_on_host(const struct api_context *c, const char *host, j
     health_set_extent(health, names.n);
 }
 
-typedef size_t list_vms(const struct ha *ha, Skein__VmRecord *const **ret);
-typedef void check_vms(const struct api_context *c, Skein__VmRecord *const *vms, size_t n,
-                       json_t *health);
-
-/* A host that was removed from the cluster is no longer in the view. */
-static void check_by_host(const struct api_context *c, list_vms *list, check_vms *check,
-                          json_t *health)
-{
-    Skein__VmRecord *const *listed;
-    size_t n = list(state_ha(c->state), &listed);
-    if (n == 0)
-        return;
-    _cleanup_(freep) Skein__VmRecord **vms = xmemdup(listed, n * sizeof(Skein__VmRecord *));
-    qsort(vms, n, sizeof(Skein__VmRecord *), by_host_and_name);
-    for (size_t first = 0, end = 0; first < n; first = end) {
-        while (end < n && strcmp(vms[end]->host, vms[first]->host) == 0)
-            end++;
-        if (view_find(c->view, vms[first]->host) != NULL)
-            check(c, &vms[first], end - first, health);
-    }
-}
-
 /* ---- protection ---- */
 
 struct coverage {
     size_t protected_vms;
-    size_t unprotected_vms;  /* running and selected, but with an obstacle */
-    struct names unexpected; /* those of them that raise a warning */
+    size_t unprotected_vms;     /* running and selected, but with an obstacle */
+    struct vm_names unexpected; /* those of them that raise a warning */
 };
 
 static void coverage_done(struct coverage *coverage)
 {
-    names_done(&coverage->unexpected);
+    vm_names_done(&coverage->unexpected);
 }
 
 static bool is_selected_but_unprotected(const Skein__VmRecord *vm)
@@ -360,7 +263,7 @@ static struct coverage count_coverage(const struct api_context *c)
             continue;
         coverage.unprotected_vms++;
         if (!is_local_by_design(c, vms[i]))
-            names_add(&coverage.unexpected, vms[i]);
+            vm_names_add(&coverage.unexpected, vms[i]);
     }
     return coverage;
 }
@@ -379,7 +282,8 @@ static bool selects_no_vm(const struct ha *ha)
     return has_unselected;
 }
 
-static void check_protection(const struct api_context *c, struct names *unprotected, json_t *health)
+static void check_protection(const struct api_context *c, struct vm_names *unprotected,
+                             json_t *health)
 {
     const char *problem = c->reporter != NULL ? reporter_consent_problem(c->reporter) : NULL;
     size_t n = unprotected->n, voters = c->step->conf->n_voters;
@@ -394,7 +298,7 @@ static void check_protection(const struct api_context *c, struct names *unprotec
     else if (n > 0) {
         api_add_finding(health, CHECK_HA_UNPROTECTED, "",
                         json_sprintf("%zu running %s not protected: %s", n,
-                                     n == 1 ? "VM is" : "VMs are", names_text(unprotected)));
+                                     n == 1 ? "VM is" : "VMs are", vm_names_text(unprotected)));
         health_set_extent(health, n);
     } else if (selects_no_vm(state_ha(c->state))) {
         api_add_finding(health, CHECK_HA_UNPROTECTED, "",
@@ -427,14 +331,14 @@ void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
         if (ha_is_lost(host) && !ha_is_proven_lost(host))
             unproven += check_loss(c, host, health);
     }
-    check_by_host(c, ha_down_vms, check_down_on_host, health);
+    api_check_vms_that_should_run(c, health);
     dead_host_add_remedies(ha, health);
     for (size_t i = 0; i < n_hosts; i++) {
         check_vms_in_maintenance(c, hosts[i]->host, health);
         check_returned_host(c, hosts[i], health);
     }
     name_vms_of_silent_hosts(ha, health);
-    check_by_host(c, ha_list_faulty_vms, check_faults_on_host, health);
+    vm_lists_check_by_host(c, ha_list_faulty_vms, check_faults_on_host, health);
     const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(c->state);
     if (power != NULL && power->stage == POWER_STAGE(STARTING))
         FOR_EACH_VIEW_HOST (h, c->view)

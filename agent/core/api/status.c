@@ -8,13 +8,13 @@
 #include "agent/core/api/capacity_health.h"
 #include "agent/core/api/decisions.h"
 #include "agent/core/api/ha.h"
+#include "agent/core/api/ignored_shutdowns.h"
 #include "agent/core/api/network_health.h"
 #include "agent/core/api/next_steps.h"
 #include "agent/core/api/policy_conflicts.h"
 #include "agent/core/api/pools.h"
 #include "agent/core/api/reception_health.h"
 #include "agent/core/api/status_definitions.h"
-#include "agent/core/api/stopped_vms.h"
 #include "agent/core/api/thermal_health.h"
 #include "agent/core/api/upgrade_status.h"
 #include "agent/core/api/vm_count.h"
@@ -601,7 +601,7 @@ json_t *api_status(const struct api_context *c)
     if (api_leads(c)) {
         vm_findings_add(c, o, health);
         api_add_capacity_findings(c, health);
-        api_add_stopped_vm_findings(c, health);
+        api_add_ignored_shutdowns(c, health);
         api_add_bmc_findings(c, health);
         api_add_policy_conflict_findings(c, health);
         put_duty(c, o, health);

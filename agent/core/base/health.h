@@ -31,6 +31,8 @@
     X(VMS_DOWN, "error", "VMs stopped without a shutdown and are not running",                     \
       "start the VMs (see skein ha status), or accept that they are down: skein ha acknowledge "   \
       "--host @")                                                                                  \
+    X(BOOT_GATE_DENIED, "warning", "a security module denies the start gate that guards a boot",   \
+      "allow libvirt to run the hook, and Skein restores the autostart flags")                     \
     X(VMS_PANICKED, "error", "guests have panicked",                                               \
       "restart a protected VM with skein ha restart, or on @, run virsh destroy and virsh start; " \
       "first make a transient VM persistent")                                                      \

@@ -157,6 +157,8 @@ enum hv_forget {
     HV_FORGET_COPY,       /* the definition, after destroying the VM if it is active */
     HV_FORGET_MIGRATION,  /* destroy one half of an unfinished migration; keep the definition */
     HV_FORGET_PANIC,      /* destroy a guest that has panicked; keep the definition */
+    HV_FORGET_LATE_COPY,  /* destroy a VM that has started with this host's recent boot; keep the
+                           * definition, and suspend its autostart */
 };
 
 /* One move. Empty strings and 0 mean "not asked for". */
@@ -189,6 +191,7 @@ struct hv_move {
     uint32_t bandwidth_mib_s;   /* its share now, within how's; 0: no limit */
     uint32_t first_downtime_ms; /* to begin with, where HV_TUNE can allow more; 0: how's */
     uint32_t timeout_ms;        /* see effects/jobs.h; 0: none */
+    uint32_t run;               /* SHUTDOWN: refuse any other hv_seen.run; 0: accept any */
     char sources[HV_NAME_MAX];  /* OPEN, CLOSE: addresses, separated by blanks */
     char copy[HV_NAME_MAX];     /* DISK: the new file's name in how.pool; nobody else gives it */
     char left[HV_PATH_MAX];     /* DISK_TIDY */
@@ -230,6 +233,7 @@ struct hv_seen {
     bool transfer_pending; /* HV_TRANSFER is needed; also if the VM is not present */
     bool receives_disks;   /* another host is sending its disks, before the migration */
     bool awaits_proof;     /* HV_TAKE_PROOF is needed if the VM has arrived */
+    uint32_t run;          /* changes with every start; 0: the VM is off, or it is not known */
     char reason[64];       /* the hypervisor's reason for the state, "migrated" and the like */
 };
 

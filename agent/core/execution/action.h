@@ -213,6 +213,7 @@ struct action {
     /* shutdown */
     uint64_t repeat_job; /* the repeated request; 0: none is running */
     msec repeat_mono;    /* when the request is next repeated; 0: never */
+    uint32_t run;        /* the hv_seen.run that is asked to stop; 0: not known */
 
     /* start */
     char *definition; /* owned; NULL: the VM is defined on this host */

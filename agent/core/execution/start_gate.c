@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/execution/boot_starts.h"
+#include "agent/core/execution/late_copies.h"
 #include "agent/core/execution/obsolete.h"
 #include "agent/core/execution/parking.h"
 #include "agent/core/ha/single_copy.h"
@@ -43,6 +44,7 @@ struct start_gate {
     const struct state *state;
     struct reporter *reporter;
     struct obsolete obsolete;
+    struct late_copies late;
     struct boot_starts boot;
     struct parking parking;
     struct request *requests;
@@ -286,6 +288,7 @@ void start_gate_tick(struct start_gate *g, struct step *s)
             g->requests[i] = g->requests[--g->n];
     keep_list_stored(g, s);
     obsolete_tick(&g->obsolete, s, g->view, g->reporter);
+    late_copies_tick(&g->late, s, g->reporter);
     parking_advance_cluster_shutdown(&g->parking, s, g->reporter);
     if (g->has_booted)
         boot_starts_tick(&g->boot, s, g->reporter);
@@ -296,8 +299,14 @@ void start_gate_hv(struct start_gate *g, struct step *s, const struct hv_result 
     if (result->job == g->job)
         list_stored(g, s, &result->err);
     else if (!boot_starts_hv(&g->boot, s, g->reporter, result) &&
+             !late_copies_hv(&g->late, s, g->reporter, result) &&
              !parking_on_shutdown_job_result(&g->parking, s, result))
         obsolete_hv(&g->obsolete, s, result);
+}
+
+const char *start_gate_get_boot_denial(const struct start_gate *g)
+{
+    return g->stored == NULL && g->failure.code == ERR_INCOMPATIBLE ? g->failure.msg : NULL;
 }
 
 bool start_gate_is_stopping_vms(const struct start_gate *g)

@@ -38,6 +38,8 @@ void start_gate_ask(struct start_gate *g, struct step *s, uint64_t token,
 /* Call it at each tick, and after the reporter has received a reply. */
 void start_gate_tick(struct start_gate *g, struct step *s);
 void start_gate_hv(struct start_gate *g, struct step *s, const struct hv_result *result);
+/* Returns why libvirt cannot run a gate that only guards boots, or NULL. */
+const char *start_gate_get_boot_denial(const struct start_gate *g);
 bool start_gate_is_stopping_vms(const struct start_gate *g); /* for a cluster shutdown */
 bool start_gate_waits(const struct start_gate *g);           /* it needs frequent ticks */
 

@@ -50,6 +50,7 @@ static void repeat_request_if_due(struct action *a, struct step *s)
         return;
     struct hv_job job = {
         .kind = HV_SHUTDOWN, .move = a->move, .begin_by_mono = s->now.mono + REPEAT_MS};
+    job.move.run = a->run;
     a->repeat_job = effect_job(s, OWNER_EXEC, &job);
     a->repeat_mono = s->now.mono + REPEAT_MS;
 }
@@ -68,6 +69,7 @@ static void looked(struct exec *e, struct action *a, struct step *s, const struc
 {
     struct err err = {0};
     keep_evidence(a, seen);
+    a->run = seen->run;
     if (!seen->present)
         err_set(&err, ERR_NOT_FOUND, "%s is no longer on this host", a->record->vm);
     else if (seen->state == SKEIN__VM_STATE__VM_STOPPED)
@@ -106,6 +108,12 @@ static void runs_on(struct action *a, struct step *s)
     action_undone(a, s, &err);
 }
 
+/* The VM has stopped between two looks, and a user has started it again. */
+static bool has_started_again(const struct action *a, const struct hv_seen *seen)
+{
+    return a->run != 0 && seen->run != 0 && seen->run != a->run;
+}
+
 /* After the order. Gone for good it cannot be: its definition was seen. */
 static void seen_after(struct action *a, struct step *s, const struct hv_seen *seen)
 {
@@ -115,6 +123,10 @@ static void seen_after(struct action *a, struct step *s, const struct hv_seen *s
         if (a->state == EXEC_RUNNING)
             action_goto(a, s, EXEC_SETTLE, "the VM is shut off");
         action_done(a, s, "");
+    } else if (has_started_again(a, seen)) {
+        if (a->state == EXEC_RUNNING)
+            action_goto(a, s, EXEC_SETTLE, "the VM has been shut off");
+        action_done(a, s, "the VM has stopped, and was started again outside Skein");
     } else if (a->state == EXEC_SETTLE && !seen->present) {
         action_needs_operator(a, s, "the VM unexpectedly disappeared from this host");
     } else if (a->state == EXEC_SETTLE && over && !seen->job) {

@@ -39,7 +39,7 @@ Skein__ClusterTurn desired_get_turn(const Skein__VmRecord *vm);
 /* Returns true if a cluster start has left it to high availability to start the VM. */
 bool desired_awaits_recovery(const Skein__VmRecord *vm);
 
-/* Returns true if the VM should start again on its own host, which has failed while it ran the VM.
+/* Returns true if the VM should start again on its own host, because the host or the VM has failed.
  * High availability restarts the protected VMs instead. */
 bool desired_awaits_own_host(const Skein__VmRecord *vm);
 

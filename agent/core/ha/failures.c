@@ -139,11 +139,10 @@ int ha_reject_vm_causing_host_failures(const struct ha *ha, const Skein__VmRecor
 
 /* ---- crashes of VMs ---- */
 
-bool ha_count_crash_and_check_limit(Skein__VmRecord *vm, struct ha_time now)
+/* Keeps the crashes of the last hour. */
+static void count_crash(Skein__VmRecord *vm, struct ha_time now)
 {
     size_t kept = 0;
-    if (now.rules == NULL || now.rules->crash_restarts == 0 || !vm->protect)
-        return false;
     for (size_t i = 0; i < vm->n_crashes_ms; i++)
         if (are_within(vm->crashes_ms[i], (uint64_t)now.at, HA_HOUR_MS) &&
             vm->n_crashes_ms - i <= CRASH_RESTARTS_MAX + 1)
@@ -151,6 +150,22 @@ bool ha_count_crash_and_check_limit(Skein__VmRecord *vm, struct ha_time now)
     vm->crashes_ms = xrealloc(vm->crashes_ms, kept + 1, sizeof *vm->crashes_ms);
     vm->crashes_ms[kept] = (uint64_t)now.at;
     vm->n_crashes_ms = kept + 1;
+}
+
+void ha_restart_unprotected_after_crash(Skein__VmRecord *vm, struct ha_time now)
+{
+    if (!now.keeps_desired || now.rules == NULL || vm->protect)
+        return;
+    count_crash(vm, now);
+    if (vm->n_crashes_ms <= now.rules->crash_restarts)
+        replace_copy(&vm->interrupted_on, vm->host);
+}
+
+bool ha_count_crash_and_check_limit(Skein__VmRecord *vm, struct ha_time now)
+{
+    if (now.rules == NULL || now.rules->crash_restarts == 0 || !vm->protect)
+        return false;
+    count_crash(vm, now);
     /* Ignore the limit if the VM has several holders or is recorded as stopped. Such a VM cannot be
      * marked as crashed, so without a restart it would appear shut down and raise no alert. */
     if (vm->n_holders > 1 || vm->state == HA_RECORD(STOPPED))

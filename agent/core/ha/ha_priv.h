@@ -103,6 +103,8 @@ int ha_reject_vm_causing_host_failures(const struct ha *ha, const Skein__VmRecor
                                        struct err *err);
 /* Counts a crash of the VM. Returns false if the VM must not be restarted again. */
 bool ha_count_crash_and_check_limit(Skein__VmRecord *vm, struct ha_time now);
+/* Lets a VM that has just been recorded as crashed start again on its host, within the limit. */
+void ha_restart_unprotected_after_crash(Skein__VmRecord *vm, struct ha_time now);
 /* Schedules a restart of a VM that has no holders, as if an operator had requested the restart. */
 void ha_schedule_restart(Skein__VmRecord *vm, struct ha_time now);
 /* The same for a record that is not under edit. `user` may be NULL. */

@@ -308,6 +308,8 @@ static void report_inactive(struct ha *ha, Skein__VmRecord *vm, const char *host
     if (defined)
         replace_copy(&vm->host, host);
     ha_set_state(vm, crashed ? HA_RECORD(CRASHED) : HA_RECORD(STOPPED), now.at);
+    if (crashed && defined && has_run)
+        ha_restart_unprotected_after_crash(vm, now);
 }
 
 /* The host has no definition of the VM. Returns true if the record is obsolete. An interrupted VM

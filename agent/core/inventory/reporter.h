@@ -46,6 +46,13 @@ char *reporter_list_boot_guarded(const struct reporter *r);
 /* The hook is installed and this list is on disk. Only a listed VM is reported as protected. */
 void reporter_gate_stored(struct reporter *r, const char *list);
 
+/* Visits the records of the VMs that seem to have started with this host although they run on
+ * another one (execution/late_copies.h). *cursor begins at 0. Returns NULL at the end. */
+const Skein__VmRecord *reporter_next_late_copy(const struct reporter *r, const char *host,
+                                               size_t *cursor);
+/* The copy has been checked, so the next observation of it is reported. */
+void reporter_end_late_copy(struct reporter *r, const char *uuid);
+
 /* Asks the voters to make this host a holder, and returns a handle. fingerprint is the record's,
  * for HA_CLAIM(RESTART). The claim is repeated until it is decided or ended. */
 uint64_t reporter_claim(struct reporter *r, struct step *s, const char *uuid, Skein__ClaimKind kind,

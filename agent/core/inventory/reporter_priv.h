@@ -25,6 +25,7 @@ struct local_vm {
     msec read_again_at;            /* mono; not before */
 
     bool was_seen_off; /* since this agent started */
+    bool may_be_late;  /* it may have started with this host, and has not been reported as active */
     bool is_leaving;   /* by a migration, when it was last listed */
     bool was_deleted;  /* this agent has seen it disappear, and not by a migration */
     msec gone_at;      /* mono: when it disappeared */

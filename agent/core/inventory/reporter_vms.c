@@ -93,6 +93,11 @@ static Skein__VmPresence presence_of(const Skein__VmDetail *vm)
     return HA_PRESENCE(ACTIVE);
 }
 
+static bool is_active(Skein__VmPresence presence)
+{
+    return presence == HA_PRESENCE(RUNS) || presence == HA_PRESENCE(ACTIVE);
+}
+
 static Skein__VmFault fault_of(const Skein__VmDetail *vm)
 {
     if (vm->state == SKEIN__VM_STATE__VM_CRASHED)
@@ -143,6 +148,10 @@ static void take_vm(struct reporter *r, const Skein__VmDetail *observed,
     uint64_t detail = reporter_digest(&stable.base) ^ restart_record_hash_mounts(observed, host);
     uint64_t fingerprint =
         (digest_of(xml, sizeof xml) & FINGERPRINT_XML) | (detail & ~FINGERPRINT_XML) | 1;
+    if (vm->observed == 0) /* autostart can also follow the first observation */
+        vm->may_be_late = !r->compared && (observed->autostart || is_active(presence_of(observed)));
+    if (observed->migrated)
+        vm->may_be_late = false;
     vm->observed = r->observed;
     vm->presence = presence_of(observed);
     vm->fault = fault_of(observed);
@@ -351,6 +360,43 @@ char *reporter_list_boot_guarded(const struct reporter *r)
     return buf_take(&list);
 }
 
+/* ---- copies that have started with this host ---- */
+
+/* A report of such a copy would take the record from the host that users now rely on. */
+static bool is_late_copy(const struct reporter *r, const char *host, const struct local_vm *vm)
+{
+    if (!vm->may_be_late || vm->detail == NULL || !is_active(vm->presence))
+        return false;
+    const Skein__VmRecord *record = reporter_record(r, vm->uuid);
+    /* The start gate guards a protected VM, and a manager its own VMs. */
+    if (record == NULL || record->protect || vm->detail->manager != NULL)
+        return false;
+    if (text_is(record->host, host) || text_is(record->destination, host))
+        return false;
+    const Skein__VmHolder *own = ha_holder(record, host);
+    return ha_vm_runs_on_its_host(record) && (own == NULL || own->boot != r->boot);
+}
+
+const Skein__VmRecord *reporter_next_late_copy(const struct reporter *r, const char *host,
+                                               size_t *cursor)
+{
+    while (*cursor < r->n_vms) {
+        const struct local_vm *vm = &r->vms[(*cursor)++];
+        if (vm->presence == HA_PRESENCE(RUNS) && is_late_copy(r, host, vm))
+            return reporter_record(r, vm->uuid);
+    }
+    return NULL;
+}
+
+void reporter_end_late_copy(struct reporter *r, const char *uuid)
+{
+    struct local_vm *vm = reporter_vms_find(r, uuid);
+    if (vm == NULL)
+        return;
+    vm->may_be_late = false;
+    vm->doubted_in = r->begun;
+}
+
 /* ---- reports ---- */
 
 /* Fills in protect and obstacle. False while the VM waits for the start gate. */
@@ -407,11 +453,6 @@ static bool is_claimed(const struct reporter *r, const char *uuid)
         if (strcmp(r->claims[i].uuid, uuid) == 0)
             return true;
     return false;
-}
-
-static bool is_active(Skein__VmPresence presence)
-{
-    return presence == HA_PRESENCE(RUNS) || presence == HA_PRESENCE(ACTIVE);
 }
 
 /* Returns true if a restored record has yet to learn that its VM may have moved to this host. */
@@ -511,6 +552,10 @@ static void report_present(struct reporter *r, const struct step *s, struct loca
     Skein__VmReport report = SKEIN__VM_REPORT__INIT;
     if (is_in_doubt(r, s, vm, record) || (!is_active(vm->presence) && is_claimed(r, vm->uuid)))
         return;
+    if (is_late_copy(r, s->conf->host, vm))
+        return;
+    if (is_active(vm->presence))
+        vm->may_be_late = false;
     report.uuid = vm->uuid;
     report.name = vm->detail->name;
     CODEC_SET(&report, presence, vm->presence);

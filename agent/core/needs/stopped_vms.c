@@ -162,12 +162,15 @@ static bool is_coming(const struct state *state _unused_, const Skein__VmRecord 
     return desired_awaits_own_host(vm);
 }
 
-/* Returns true if the VM's host is back after a failure, and may start the VM now. */
+/* Returns true if the VM's host works after the failure, and may start the VM now. */
 static bool can_resume(const struct needs_pass *pass, const Skein__VmRecord *vm)
 {
     const Skein__VmDetail *seen = NULL;
     struct err why;
     if (!desired_awaits_own_host(vm) || vm->n_holders > 0)
+        return false;
+    /* A VM that has crashed in a migration may have left its current disks on the other host. */
+    if (vm->state == HA_RECORD(CRASHED) && vm->destination != NULL)
         return false;
     if (!is_host_in_service(pass->state, vm->host) ||
         pass->s->now.wall < state_get_start_retry_time(pass->state, vm->desired))
@@ -185,54 +188,93 @@ static bool can_resume(const struct needs_pass *pass, const Skein__VmRecord *vm)
     return start_order_check_dependencies_ready(&order, vm, seen, &why) == 0;
 }
 
-static json_t *list_resuming_vms(const struct needs_pass *pass)
+/* `planned` is that of list_planned_vms(), or NULL. */
+static json_t *list_resuming_vms(const struct needs_pass *pass, const json_t *planned)
 {
     json_t *uuids = json_array();
     Skein__VmRecord *const *down;
     size_t n = ha_down_vms(state_ha(pass->state), &down);
     for (size_t i = 0; i < n && json_array_size(uuids) < REQUEST_MAX; i++)
-        if (can_resume(pass, down[i]))
+        if (json_object_get(planned, down[i]->uuid) == NULL && can_resume(pass, down[i]))
             json_array_append_new(uuids, json_string(down[i]->uuid));
     return uuids;
 }
 
-/* The hosts need a moment to report what the last plan has done. */
-static bool has_recent_plan(const struct needs_pass *pass)
+/* The hosts need a moment to report what an action has done. */
+static bool is_open_or_recent(const struct step *s, const struct plan *p,
+                              const struct plan_item *item)
 {
-    FOR_EACH_PLAN_NEWEST_FIRST (p, pass->state)
-        if (work_kind_of(p->body) == WORK_START)
-            return !plan_state_ended(p->state) || term_is_recent(pass->s, p->changed_at, 0);
-    return false;
+    if (plan_state_ended(p->state))
+        return term_is_recent(s, p->changed_at, 0);
+    return !plan_action_ended(plan_item_state(item)) ||
+           term_is_recent(s, (msec)item->report->ended_at_ms, 0);
 }
 
+/* Returns {UUID: true} for the VMs that earlier start plans take care of. */
+static json_t *list_planned_vms(const struct needs_pass *pass)
+{
+    json_t *uuids = json_object();
+    FOR_EACH_PLAN (p, pass->state) {
+        if (work_kind_of(p->body) != WORK_START)
+            continue;
+        for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++)
+            if (i->move->type != PLAN_WAKE && is_open_or_recent(pass->s, p, i))
+                json_object_set_new(uuids, i->move->uuid, json_true());
+    }
+    return uuids;
+}
+
+static json_t *list_booting_hosts(const struct state *state)
+{
+    json_t *hosts = json_array();
+    const struct plan *p = state_find_plan_waking_for_starts(state);
+    for (size_t i = 0; p != NULL && i < p->body->n_moves; i++)
+        if (p->body->moves[i].type == PLAN_WAKE)
+            json_array_append_new(hosts, json_string(p->body->moves[i].to));
+    return hosts;
+}
+
+static json_t *describe_end_of_stop(const Skein__DesiredState *stop)
+{
+    if (stop->source == DECIDED_BY(POLICY))
+        return json_sprintf("policy %s is no longer on, so the VMs that it stopped start again",
+                            stop->by);
+    return json_sprintf("the drain of %s has ended, so the VMs that it stopped start again",
+                        stop->by);
+}
+
+/* Returns NULL if every VM that should start has a plan. */
 static json_t *make_request(const struct needs_pass *pass)
 {
-    json_t *interrupted = list_resuming_vms(pass), *vms = json_copy(interrupted), *reason = NULL;
+    _cleanup_json_ json_t *planned = list_planned_vms(pass);
+    _cleanup_json_ json_t *interrupted = list_resuming_vms(pass, planned);
+    _cleanup_json_ json_t *vms = json_copy(interrupted);
+    json_t *reason = NULL;
     struct governed_cursor at = {0};
     while (json_array_size(vms) < REQUEST_MAX && state_next_governed_vm(pass->state, &at)) {
-        if (!awaits_start(pass, &at))
+        if (json_object_get(planned, at.vm->uuid) != NULL || !awaits_start(pass, &at))
             continue;
         json_array_append_new(vms, json_string(at.vm->uuid));
-        if (reason != NULL)
-            continue;
-        if (at.desired.source == DECIDED_BY(POLICY))
-            reason = json_sprintf(
-                "policy %s is no longer on, so the VMs that it stopped start again", at.desired.by);
-        else
-            reason = json_sprintf(
-                "the drain of %s has ended, so the VMs that it stopped start again", at.desired.by);
+        if (reason == NULL)
+            reason = describe_end_of_stop(&at.desired);
     }
-    if (reason == NULL)
-        reason = json_string("a host has returned after a failure, so its VMs start again");
-    return json_pack("{s:s, s:s, s:o, s:o, s:o}", "kind", "start", "class", PLAN_CLASS_START, "vms",
-                     vms, "interrupted", interrupted, "reason", reason);
+    if (json_array_size(vms) == 0)
+        return NULL;
+    return json_pack("{s:s, s:s, s:O, s:O, s:o, s:o*}", "kind", "start", "class", PLAN_CLASS_START,
+                     "vms", vms, "interrupted", interrupted, "booting",
+                     list_booting_hosts(pass->state), "reason", reason);
 }
 
 static msec plan_starts(struct needs_pass *pass, const struct need *need)
 {
-    if (!needs_can_plan_request(pass) || has_recent_plan(pass))
+    if (!needs_can_plan_request(pass))
         return NEED_KEEPS_TURN;
-    needs_plan_request(pass, need, "planner", make_request(pass));
+    json_t *request = make_request(pass);
+    if (request == NULL) {
+        free(TAKE_PTR(pass->needs->start_obstacle));
+        return NEED_KEEPS_TURN;
+    }
+    needs_plan_request(pass, need, "planner", request);
     return timer_period(&pass->s->now, RETRY_MS) + (msec)view_count(pass->view) * RETRY_MS_PER_HOST;
 }
 
@@ -245,7 +287,7 @@ void needs_state_stopped_vms(struct needs_pass *pass)
         release_vms(pass);
     else
         needs_0_7_forget_stopped_vms(pass);
-    _cleanup_json_ json_t *resuming = list_resuming_vms(pass);
+    _cleanup_json_ json_t *resuming = list_resuming_vms(pass, NULL);
     bool is_needed = json_array_size(resuming) > 0;
     for (struct governed_cursor at = {0}; !is_needed && state_next_governed_vm(pass->state, &at);)
         is_needed = awaits_start(pass, &at);

@@ -1,9 +1,10 @@
 /* stopped_vms.h - starts the VMs that should run from their own definitions. Pure.
  *
  * The leader starts the VMs that Skein has stopped when the cause has ended (state/desired.h), and
- * the unprotected VMs of a failed host when that host has returned. It releases a VM from its stop
- * if the VM still runs, so that a later shutdown by a user is not undone. It also releases a
- * protected VM that should start on a dead host, which high availability then restarts. */
+ * the unprotected VMs that have crashed, or whose failed host has returned. Each VM is in at most
+ * one open plan, and the plans run side by side. The leader releases a VM from its stop if the VM
+ * still runs, so that a later shutdown by a user is not undone. It also releases a protected VM
+ * that should start on a dead host, which high availability then restarts. */
 #ifndef SKEIN_AGENT_CORE_NEEDS_STOPPED_VMS_H
 #define SKEIN_AGENT_CORE_NEEDS_STOPPED_VMS_H
 

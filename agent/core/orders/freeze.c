@@ -16,7 +16,7 @@ const Skein__Freeze *admin_find_freeze_blocking_ha(const struct admin *a, msec w
 const Skein__Freeze *admin_find_freeze_blocking_plan(const struct admin *a,
                                                      const struct plan_body *body, msec wall)
 {
-    if (work_of(body)->passes_ha_freeze)
+    if (work_of(body)->passes_ha_freeze || body->resumes)
         return admin_find_freeze_blocking_ha(a, wall);
     return admin_freeze(a, wall);
 }

@@ -359,6 +359,7 @@ static int read_body(const json_t *json, struct plan_body *b, struct err *err)
     b->is_cut_to_size = json_object_get(json, "operation") != NULL &&
                         !json_path_is_true(json, "operation.by_approval_rules");
     b->saves_power = json_is_true(json_object_get(json, "saves_power"));
+    b->resumes = json_path_is_true(json, "resumes") && work_kind_of_class(b->class) == WORK_START;
     b->vm_power = json_is_true(json_object_get(json, "vm_power"));
     for (size_t i = 0; i < b->n_moves; i++) {
         b->has_wake |= b->moves[i].type == PLAN_WAKE;

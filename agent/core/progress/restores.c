@@ -224,12 +224,15 @@ static bool awaits_start(const struct progress_context *c, const struct governed
     return vm == NULL || reports_has_active_vm(on, c->s, at->vm->uuid, since) != TRI_YES;
 }
 
-/* Returns the open start plan, or NULL. The leader makes only one at a time. */
-static const struct plan *find_start_plan(const struct state *state)
+/* Returns the open start plan that has this VM, or NULL. */
+static const struct plan *find_start_plan(const struct state *state, const char *uuid)
 {
-    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
-        if (!plan_state_ended(p->state) && work_kind_of(p->body) == WORK_START)
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
+        if (plan_state_ended(p->state) || work_kind_of(p->body) != WORK_START)
+            continue;
+        if (FIND_BY_TEXT(p->body->moves, p->body->n_moves, uuid, uuid) != NULL)
             return p;
+    }
     return NULL;
 }
 
@@ -239,15 +242,14 @@ static bool describe_starts(const struct progress_context *c, const char *host,
 {
     const Skein__VmRecord *first = NULL;
     struct governed_cursor failed = {0};
-    const struct plan *p = find_start_plan(c->state);
-    bool is_planned = false;
+    const struct plan *p = NULL, *waking = state_find_plan_waking_for_starts(c->state);
     struct progress_names vms = {0};
     for (struct governed_cursor at = {0}; state_next_governed_vm(c->state, &at);) {
         if (!awaits_start(c, &at, host))
             continue;
         progress_add_name(&vms, at.vm->name);
-        if (p != NULL && !is_planned)
-            is_planned = FIND_BY_TEXT(p->body->moves, p->body->n_moves, uuid, at.vm->uuid) != NULL;
+        if (p == NULL)
+            p = find_start_plan(c->state, at.vm->uuid);
         if (first == NULL)
             first = at.vm;
         if (at.desired.failed_starts > 0)
@@ -256,18 +258,18 @@ static bool describe_starts(const struct progress_context *c, const char *host,
     if (first == NULL)
         return false;
 
-    if (is_planned)
+    if (p != NULL)
         progress_of_plan(c, p, ret);
     else if (progress_check_host(c, first->host, ret))
         return true;
     else if (failed.vm != NULL)
         progress_set(ret, PROGRESS_START_FAILED, host, "the start of %s has failed: %s",
                      failed.vm->name, or_empty(failed.desired.failure));
+    else if (waking != NULL)
+        progress_behind_plan(c, "restore", host, waking, ret);
     else if (c->needs->start_obstacle != NULL)
         progress_set(ret, PROGRESS_START_FAILED, host, "%s cannot start: %s", vms.text,
                      c->needs->start_obstacle);
-    else if (p != NULL)
-        progress_behind_plan(c, "restore", host, p, ret);
     else
         progress_set(ret, PROGRESS_PLANNING, host, "the start of %s is being planned", vms.text);
     return true;

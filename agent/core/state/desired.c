@@ -50,6 +50,14 @@ msec state_get_start_retry_time(const struct state *st, const Skein__DesiredStat
     return sat_add((msec)desired->changed_ms, state_timer(st, MIN(pause, RETRY_LONGEST_MS)));
 }
 
+const struct plan *state_find_plan_waking_for_starts(const struct state *state)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        if (!plan_state_ended(p->state) && p->body->has_wake && work_kind_of(p->body) == WORK_START)
+            return p;
+    return NULL;
+}
+
 /* ---- permits ---- */
 
 Skein__DesiredState state_describe_stop(const struct state *st, const struct plan_body *body,
@@ -118,12 +126,15 @@ void state_desired_permitted(struct state *st, const struct plan *p, const struc
 int state_check_start_plan(const struct state *st, const struct plan_body *body, struct err *err)
 {
     for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++) {
-        if (m->type == PLAN_WAKE)
+        if (m->type == PLAN_WAKE && !body->resumes)
             continue;
-        const Skein__VmRecord *vm = ha_vm(st->ha, m->uuid);
+        const Skein__VmRecord *vm = m->type != PLAN_WAKE ? ha_vm(st->ha, m->uuid) : NULL;
         if (vm != NULL && desired_awaits_own_host(vm) && m->type == PLAN_START &&
             text_is(m->to, vm->host))
             continue;
+        if (body->resumes)
+            return err_set(err, ERR_DENIED, "plan %s: %s is not down after a failure on %s",
+                           body->id, m->vm, m->to);
         bool has_ended = st->version < CLUSTER_VERSION_0_8
                              ? state_0_7_stop_has_ended(st, m->uuid)
                              : vm != NULL && state_stop_has_ended(st, vm->desired);

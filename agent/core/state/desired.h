@@ -3,7 +3,7 @@
  * A policy, or a drain with the fallback "restart", stops a VM until its cause has ended. A policy
  * starts its own VMs. When the policy is no longer on, or the drain has ended, the leader starts
  * them with a plan of the class "start", which the approval of the shutdown covers. Such a plan
- * also starts an unprotected VM again on the host whose failure has interrupted it. */
+ * also starts an unprotected VM again on its host, after the host or the VM has failed. */
 #ifndef SKEIN_AGENT_CORE_STATE_DESIRED_H
 #define SKEIN_AGENT_CORE_STATE_DESIRED_H
 
@@ -36,5 +36,8 @@ bool state_stop_has_ended(const struct state *st, const Skein__DesiredState *des
 
 /* Returns the wall-clock time before which a failed start is not repeated, or 0. */
 msec state_get_start_retry_time(const struct state *st, const Skein__DesiredState *desired);
+
+/* Returns the open start plan that wakes hosts, or NULL. The VMs that need a host wait for it. */
+const struct plan *state_find_plan_waking_for_starts(const struct state *state);
 
 #endif

@@ -1,5 +1,8 @@
 #include "agent/io/host/boot.h"
 
+#include <time.h>
+#include <unistd.h>
+
 #include "agent/io/host/probe.h"
 #include "proto/base/hash.h"
 #include "proto/base/texts.h"
@@ -7,15 +10,28 @@
 /* In /proc/PID/stat, starttime is field 22, and field 2 ends with the last parenthesis. */
 #define SPACES_BEFORE_START_TIME 20
 
-uint64_t boot_identity(void)
+/* Returns the start of process 1 in clock ticks since the kernel's boot, or 0. */
+static unsigned long long read_start_of_init(void)
 {
-    _cleanup_(freep) char *boot_id = probe_read_text("/proc/sys/kernel/random/boot_id");
     _cleanup_(freep) char *stat = probe_read_text("/proc/1/stat");
     const char *field = strrchr(or_empty(stat), ')');
     for (int i = 0; field != NULL && i < SPACES_BEFORE_START_TIME; i++)
         field = strchr(field + 1, ' ');
-    _cleanup_(freep) char *text =
-        xasprintf("%s %llu", or_empty(boot_id), field != NULL ? strtoull(field, NULL, 10) : 0);
+    return field != NULL ? strtoull(field, NULL, 10) : 0;
+}
+
+msec boot_get_age(void)
+{
+    struct timespec now;
+    if (clock_gettime(CLOCK_BOOTTIME, &now) != 0)
+        return INT64_MAX;
+    return (msec)now.tv_sec * 1000 - (msec)read_start_of_init() * 1000 / sysconf(_SC_CLK_TCK);
+}
+
+uint64_t boot_identity(void)
+{
+    _cleanup_(freep) char *boot_id = probe_read_text("/proc/sys/kernel/random/boot_id");
+    _cleanup_(freep) char *text = xasprintf("%s %llu", or_empty(boot_id), read_start_of_init());
     uint8_t hash[HASH_SIZE];
     uint64_t identity;
     hash_domain("skein.boot/1", text, strlen(text), hash);

@@ -4,8 +4,13 @@
 
 #include <stdint.h>
 
+#include "proto/base/units.h"
+
 /* A digest of the kernel's boot ID and the start time of process 1. The start time covers hosts
  * that are system containers, which share a kernel. */
 uint64_t boot_identity(void);
+
+/* Returns the time since process 1 started, or INT64_MAX if that is not known. */
+msec boot_get_age(void);
 
 #endif

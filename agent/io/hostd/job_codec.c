@@ -64,6 +64,7 @@ static const struct binding job_binding[] = {
     {BIND_AS("bandwidth_mib_s", hv_job, move.bandwidth_mib_s)},
     {BIND_AS("first_downtime_ms", hv_job, move.first_downtime_ms)},
     {BIND_AS("timeout_ms", hv_job, move.timeout_ms)},
+    {BIND_AS("run", hv_job, move.run)},
     {BIND_AS("sources", hv_job, move.sources)},
     {BIND_AS("copy", hv_job, move.copy)},
     {BIND_AS("left", hv_job, move.left)},
@@ -97,7 +98,8 @@ static unsigned choose_operation(const struct hv_job *job)
     static const unsigned forgets[] = {[HV_FORGET_DEFINITION] = HOSTD_OP(FORGET_DEFINITION),
                                        [HV_FORGET_COPY] = HOSTD_OP(FORGET_COPY),
                                        [HV_FORGET_MIGRATION] = HOSTD_OP(FORGET_MIGRATION),
-                                       [HV_FORGET_PANIC] = HOSTD_OP(FORGET_PANIC)};
+                                       [HV_FORGET_PANIC] = HOSTD_OP(FORGET_PANIC),
+                                       [HV_FORGET_LATE_COPY] = HOSTD_OP(FORGET_LATE_COPY)};
     static const unsigned fences[] = {
         [FENCE_OP_LIST] = HOSTD_OP(FENCE_LIST),   [FENCE_OP_STATUS] = HOSTD_OP(FENCE_STATUS),
         [FENCE_OP_OFF] = HOSTD_OP(FENCE_OFF),     [FENCE_OP_ON] = HOSTD_OP(FENCE_ON),
@@ -344,6 +346,7 @@ static const struct binding seen_binding[] = {
     {BIND(hv_seen, reason)},
     {BIND(hv_seen, awaits_proof)},
     {BIND(hv_seen, receives_disks)},
+    {BIND(hv_seen, run)},
     {0},
 };
 

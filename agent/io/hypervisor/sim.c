@@ -322,6 +322,8 @@ static int sim_start(struct hypervisor *hv, const struct hv_job *job, struct hv_
         return err_set(&ret->err, ERR_CONFLICT, "the simulator ends broken migrations by itself");
     if (job->kind == HV_FORGET && job->move.forget == HV_FORGET_PANIC)
         return err_set(&ret->err, ERR_CONFLICT, "simulated guests do not panic");
+    if (job->kind == HV_FORGET && job->move.forget == HV_FORGET_LATE_COPY)
+        return err_set(&ret->err, ERR_CONFLICT, "the simulator starts no second copy of a VM");
     if (job->kind == HV_FORGET)
         return command(hv, REQUEST(FORGET, .forget = start.uuid), &ret->err);
     if (job->kind == HV_START)

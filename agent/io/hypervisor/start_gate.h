@@ -26,6 +26,7 @@
 #define START_GATE_PROTECTED "protected"
 #define START_GATE_GUARDED "boot-guarded"
 #define START_GATE_WERE_GUARDED "boot-ended" /* that list, as of the end of the last boot */
+#define START_GATE_UNGUARDED "unguarded"     /* that list, while libvirt cannot run the hook */
 #define START_GATE_LIST_MAX (64u << 20)
 /* Prefixes of files in that directory: overrides that are not in the audit log yet, and starts that
  * were refused during the boot. */

@@ -165,15 +165,10 @@ static int try_own_host(struct planned_starts *p, int v, struct err *err)
     return take_answer(p, v, answer);
 }
 
-static bool is_interrupted(const struct planned_starts *p, int v)
-{
-    return json_list_contains(p->in->interrupted, p->in->model->vms[v].uuid);
-}
-
 static bool may_change_host(const struct planned_starts *p, int v)
 {
     const struct model_vm *vm = &p->in->model->vms[v];
-    if (is_interrupted(p, v))
+    if (p->in->resumes)
         return false;
     bool has_room_in_plan = p->n_actions + 2 <= p->in->actions_max;
     return has_room_in_plan && vm->hold_until <= p->in->now && vm->keep_rule == MODEL_NONE;
@@ -321,8 +316,7 @@ static void add_start(const struct planned_starts *p, int v)
     struct planner_action *start = vm_power_add_action(
         p->result,
         (struct planner_action){.type = PLAN_START, .vm = v, .from = to, .to = to, .step = step});
-    sandbox_text(start->reason, sizeof start->reason, "%s",
-                 is_interrupted(p, v) ? "the VM was running when its host failed" : p->in->reason);
+    sandbox_text(start->reason, sizeof start->reason, "%s", p->in->reason);
 }
 
 /* A boot takes minutes, so no step comes after it. */
@@ -373,7 +367,8 @@ int vm_starts_plan(const struct vm_starts *starts, struct planner_result *result
     for (int v = 0; v < m->n_vms; v++)
         if (p.to[v] != MODEL_NONE)
             add_start(&p, v);
-    add_wakes(&p);
+    if (!starts->awaits_wake && !starts->resumes)
+        add_wakes(&p);
     if (result->n_steps > 1)
         qsort(result->actions, (size_t)result->n_actions, sizeof *result->actions,
               by_step_and_subject);

@@ -24,9 +24,8 @@ struct vm_starts {
     int actions_max;    /* of the whole result */
     const char *reason; /* of each start */
     bool asks_to_copy;  /* the policy copies disks if storage.local is not set */
-    /* [UUID] of the VMs that a host failure has stopped, or NULL. No user has approved that they
-     * leave their hosts. */
-    const json_t *interrupted;
+    bool resumes;       /* a failure has stopped the VMs, so no user has approved that they move */
+    bool awaits_wake;   /* an earlier plan is waking hosts, so the VMs that need a host wait */
 };
 
 /* Adds the actions and refusals to a result that has at most one step. */

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # With high availability disabled, the leader loses power. The new leader names the dead host's VMs and prints their
-# definitions. When the host returns, it gets its VMs back, but starts no second copy of a VM that was taken over.
+# definitions. When the host returns, it gets its VMs back, but keeps no second copy of a VM that was taken over.
 #
 # needs: lab
 # duration: 80
 # covers: agent/core/ha/ agent/core/inventory/ agent/core/restart/ agent/core/fleet/remembered agent/core/leader/inventory
 # covers: agent/core/execution/boot_starts agent/io/hypervisor/start_gate agent/core/needs/stopped_vms
+# covers: agent/core/execution/late_copies
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"
@@ -30,6 +31,10 @@ definition_has() { skein_on "$alive" ha definition "$1" 2>&1 | has -- "$2"; }
 for vm in db1 db2 old1; do
     lab guest add "$vm" --host "$dead" --memory 64
 done
+
+# This one has no shared disk, so nothing delays its autostart.
+lab guest add wiki --host "$dead" --memory 32 --disk none
+virsh_on "$dead" autostart wiki
 
 # No lock guards the disks of these two.
 for vm in shop auto1; do
@@ -62,12 +67,12 @@ check "the VM with autostart is recorded as stopped" wait_until 10 availability_
 lab kill "$dead" power --silent
 
 names_vms() {
-    wait_until 10 finding_says SKEIN_HOST_SILENT "it was running 3 VMs: .*db[12].*db[12]"
+    wait_until 10 finding_says SKEIN_HOST_SILENT "it was running 4 VMs: .*db[12].*db[12]"
     wait_until 10 planner_other_than "$dead" "$alive"
     skein_on "$alive" vm list >"$WORK/vms"
     grep -E "^db1 +$dead +unknown" "$WORK/vms"
     grep -E "^old1 +$dead +stopped" "$WORK/vms"
-    prints "$dead: 3 VMs" skein_on "$alive" drain --dry-run "$dead"
+    prints "$dead: 4 VMs" skein_on "$alive" drain --dry-run "$dead"
     prints db1 skein_on "$alive" policy explain db1
     definition_has db2 "<name>db2</name>"
 }
@@ -79,9 +84,13 @@ refuses_confirmation() {
 }
 check "a confirmation is refused while high availability is disabled" refuses_confirmation
 
-skein_on "$alive" ha definition shop >"$WORK/shop.xml"
-virsh_on "$alive" define "$WORK/shop.xml"
-virsh_on "$alive" start shop
+for vm in shop wiki; do
+    skein_on "$alive" ha definition "$vm" >"$WORK/$vm.xml"
+    virsh_on "$alive" define "$WORK/$vm.xml"
+    virsh_on "$alive" start "$vm"
+done
+is_taken_over() { skein_on "$alive" ha status -o json | jq -e --arg host "$alive" 'any(.vms[]; .name == "wiki" and .host == $host)'; }
+check "the inventory follows a VM that is restored elsewhere" wait_until 20 is_taken_over
 lab start "$dead" power
 
 gets_vms_back() {
@@ -96,7 +105,32 @@ check "autostart starts a VM that runs nowhere else" wait_until 10 booted 2 auto
 check "but not the VM that was taken over" booted 2 shop
 check "nor does a later start by libvirt-guests" prints "may be running on $alive" fails virsh_on "$dead" start shop
 
+stops_old_copy() {
+    wait_until 20 prints "shut off (destroyed)" virsh_on "$dead" domstate --reason wiki
+    prints running virsh_on "$alive" domstate wiki
+    wait_until 5 omits wiki virsh_on "$dead" list --all --autostart
+}
+check "the old copy of a restored VM is stopped, and loses its autostart" stops_old_copy
+
+restarts_crashed_vm() {
+    local id
+    id=$(virsh_on "$dead" domid db1)
+    # shellcheck disable=SC2016 # the host's shell
+    lab exec "$dead" sh -c 'kill -KILL $(cat /run/libvirt/qemu/db1.pid)'
+    wait_until 30 has_other_id db1 "$id"
+    wait_until 10 no_finding SKEIN_VMS_DOWN
+    wait_until 10 availability_is db1 running
+}
+has_other_id() { # VM ID
+    local id
+    id=$(virsh_on "$dead" domid "$1")
+    [[ $id =~ ^[0-9]+ && $id != "$2" ]]
+}
+check "a VM that has crashed starts again" restarts_crashed_vm
+
 reports_down_vms() {
+    # shellcheck disable=SC2046
+    skein_on "$alive" config set $(as admin) ha.crash_restarts 0
     # shellcheck disable=SC2016 # the host's shell
     lab exec "$dead" sh -c 'kill -KILL $(cat /run/libvirt/qemu/db1.pid) $(cat /run/libvirt/qemu/db2.pid)'
     wait_until 20 finding_says SKEIN_VMS_DOWN "^2 VMs that ran on $dead are down: db1, db2; 2 crashed$"
@@ -109,7 +143,7 @@ reports_down_vms() {
     availability_is db1 stopped
     availability_is db2 running
 }
-check "VMs that have crashed are reported until they are started or acknowledged" reports_down_vms
+check "without restarts, VMs that have crashed are reported until they are started or acknowledged" reports_down_vms
 
 forgets_undefined() {
     virsh_on "$dead" undefine old1

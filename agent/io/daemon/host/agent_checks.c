@@ -274,6 +274,10 @@ static void report(struct agent *a)
     if (a->backups.failure.code != ERR_OK)
         health_report(checks, CHECK_BACKUP_FAILS, "backup", "cannot write the automatic backup: %s",
                       a->backups.failure.msg);
+    if (a->node != NULL && node_get_boot_gate_denial(a->node) != NULL)
+        health_report(checks, CHECK_BOOT_GATE_DENIED, "gate",
+                      "autostart is suspended for the VMs with unlocked shared disks: %s",
+                      node_get_boot_gate_denial(a->node));
     if (a->node != NULL)
         report_hosts(a, checks);
     agent_report_round_trips(a, own->checks, checks);

@@ -51,13 +51,14 @@ struct domain_work {
 /* ---- in the query's thread ---- */
 
 /* A failure leaves the description valid, and the next description tries again. */
-static void follow_shutdown(virDomainPtr dom, const char *xml, const struct domain_work *w)
+static void follow_shutdown(const struct libvirt *lv, virDomainPtr dom, const char *xml,
+                            const struct domain_work *w)
 {
     struct err err = {0};
     if (w->is_stopped_by_skein)
         autostart_suspend(dom, &err);
     else if (w->is_running)
-        autostart_resume(dom, xml, &err);
+        autostart_resume(lv, dom, xml, &err);
     if (w->runs_undisturbed && err.code == ERR_OK)
         libvirt_restore_poweroff_action(dom, xml, time(NULL), &err);
     if (err.code != ERR_OK)
@@ -84,7 +85,7 @@ static int describe(const struct libvirt_call *call, virDomainPtr dom, struct do
     if (xml->vm->manager != NULL)
         return 0;
     if (!pools->far) {
-        follow_shutdown(dom, text, w);
+        follow_shutdown(call->lv, dom, text, w);
         if (xml->active)
             backup_record_overlays(dom, text);
         libvirt_digest_definition(dom, text, xml->vm);

@@ -163,6 +163,9 @@ int libvirt_seen(virDomainPtr dom, struct hv_seen *ret, struct err *err)
     else if (state != VIR_DOMAIN_SHUTOFF && read_job(dom, &incoming, &seen, err) < 0)
         return -(int)ERR_TIMEOUT;
     seen.persistent = persistent != 0;
+    unsigned id = virDomainGetID(dom); /* as of the lookup */
+    if (state != VIR_DOMAIN_SHUTOFF && id != (unsigned)-1)
+        seen.run = id;
     int autostart = 0;
     if (persistent != 0 && virDomainGetAutostart(dom, &autostart) == 0)
         seen.autostart = autostart != 0;

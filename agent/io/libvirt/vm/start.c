@@ -4,17 +4,23 @@
 
 #include "agent/io/config/host_security.h"
 #include "agent/io/definition/state.h"
+#include "agent/io/host/boot.h"
 #include "agent/io/hypervisor/start_gate.h"
 #include "agent/io/libvirt/host/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/storage/arrival.h"
 #include "agent/io/libvirt/storage/rbd.h"
+#include "agent/io/libvirt/vm/autostart.h"
 #include "agent/io/libvirt/vm/gate_probe.h"
 #include "agent/io/libvirt/vm/kept_metadata.h"
 #include "agent/io/libvirt/vm/state.h"
+#include "proto/base/log.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
 #include "tls/pki/file.h"
+
+/* A second copy that has run for longer may have data that users need, so they decide. */
+#define LATE_COPY_MS (15 * (msec)60000)
 
 static int check_shared_disk(const struct host_pools *pools, const struct domain_xml *d,
                              struct domain_disk *disk, struct err *err)
@@ -155,6 +161,11 @@ static bool may_forget(enum hv_forget what, const struct hv_seen *seen)
     /* If the crashed guest has a job, libvirt is still writing the core dump, so wait. */
     if (what == HV_FORGET_PANIC)
         return seen->state == SKEIN__VM_STATE__VM_CRASHED && !seen->job;
+    if (what == HV_FORGET_LATE_COPY) {
+        bool has_started_here =
+            strcmp(seen->reason, "booted") == 0 || strcmp(seen->reason, "restored") == 0;
+        return has_started_here && seen->persistent && !seen->job && boot_get_age() < LATE_COPY_MS;
+    }
     if (what == HV_FORGET_MIGRATION)
         return strcmp(seen->reason, HV_REASON_MIGRATING) == 0 ||
                strcmp(seen->reason, HV_REASON_POSTCOPY) == 0 ||
@@ -205,6 +216,9 @@ static int forget(const struct libvirt *lv, virConnectPtr conn, const struct hv_
         return err_set(err, ERR_CONFLICT, "VM %s has changed its state", move->vm);
     if (active && virDomainDestroy(dom) < 0)
         return libvirt_error(err, "stopping the obsolete copy of VM %s", move->vm);
+    /* The stop must be audited in any case. If the flag remains, the next boot repeats the stop. */
+    if (move->forget == HV_FORGET_LATE_COPY)
+        autostart_suspend(dom, &(struct err){0});
     if (!seen.persistent || !undefines)
         return 0;
     if (!active)
@@ -248,11 +262,22 @@ static int store_gate(struct libvirt *lv, const struct hv_job *job, struct err *
     return gate_probe_verify(lv, true, err);
 }
 
+static int update_gate(struct libvirt *lv, const struct hv_job *job, struct err *err)
+{
+    struct err flags;
+    int rc = store_gate(lv, job, err);
+    bool is_denied = rc == -ERR_INCOMPATIBLE && !file_exists(START_GATE_HOOK);
+    /* Any other failure leaves it open whether the gate works. */
+    if ((rc == 0 || is_denied) && autostart_stand_in_for_gate(lv, is_denied, &flags) < 0)
+        log_warn("%s", flags.msg);
+    return rc;
+}
+
 int libvirt_gate(struct hypervisor *hv, const struct hv_job *job, struct err *err)
 {
     struct libvirt *lv = (struct libvirt *)hv;
     if (libvirt_is_local(lv) && strstr(lv->uri, "/system") != NULL && lv->state_dir != NULL)
-        return store_gate(lv, job, err);
+        return update_gate(lv, job, err);
     return job->definition == NULL
                ? 0
                : err_set(err, ERR_UNSUPPORTED,

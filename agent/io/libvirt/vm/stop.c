@@ -67,8 +67,8 @@ int libvirt_restore_poweroff_action(virDomainPtr dom, const char *xml, time_t no
     return 0;
 }
 
-/* Shuts down or saves a VM, which must be running and persistent. */
-static int stop(struct hypervisor *hv, const char *uuid, bool saves, struct err *err)
+/* Shuts down or saves a VM, which must be running and persistent. `run` is that of hv_move. */
+static int stop(struct hypervisor *hv, const char *uuid, uint32_t run, bool saves, struct err *err)
 {
     struct hv_seen seen;
     _cleanup_call_ struct libvirt_call call = {0};
@@ -79,6 +79,8 @@ static int stop(struct hypervisor *hv, const char *uuid, bool saves, struct err 
                        seen.job           ? "a job is running on the VM"
                        : !seen.persistent ? "it is transient"
                                           : "the VM is not running");
+    if (run != 0 && seen.run != run)
+        return err_set(err, ERR_CONFLICT, "VM %s has been started again", uuid);
     /* Stopping the VM would interrupt the block commit of a running backup. */
     if (backup_check_none_in_progress(call.lv, call.dom, err) < 0)
         return -(int)err->code;
@@ -96,7 +98,7 @@ static int stop(struct hypervisor *hv, const char *uuid, bool saves, struct err 
 
 int libvirt_shutdown(struct hypervisor *hv, const struct hv_move *move, struct err *err)
 {
-    if (stop(hv, move->uuid, false, err) < 0)
+    if (stop(hv, move->uuid, move->run, false, err) < 0)
         return -(int)err->code;
     if (move->autostart) {
         libvirt_note_event((struct libvirt *)hv, move->uuid, LIBVIRT_EVENT_STOPS_FOR_NOW);
@@ -107,5 +109,5 @@ int libvirt_shutdown(struct hypervisor *hv, const struct hv_move *move, struct e
 
 int libvirt_suspend(struct hypervisor *hv, const char *uuid, struct err *err)
 {
-    return stop(hv, uuid, true, err);
+    return stop(hv, uuid, 0, true, err);
 }

@@ -421,6 +421,27 @@ static void only_a_vm_that_a_reboot_has_stopped_starts_without_approval(void **s
     assert_ok(start_without_approval(), &err);
 }
 
+static void a_crashed_vm_starts_without_approval(void **state _unused_)
+{
+    Skein__VmDetail vm = {.uuid = (char *)VM1,
+                          .has_state = true,
+                          .state = SKEIN__VM_STATE__VM_STOPPED,
+                          .crashed = true};
+    const Skein__HostDetail seen = {.vms = (Skein__VmDetail *[]){&vm}, .n_vms = 1};
+    observe_vm1(SKEIN__VM_STATE__VM_RUNNING);
+    ledger_note_running_vms(host.ledger, &seen, host.guard.boot);
+    assert_ok(start_without_approval(), &err);
+}
+
+static void a_late_copy_is_destroyed_only_if_the_vm_runs_elsewhere(void **state _unused_)
+{
+#define LATE_COPY .kind = HV_FORGET, .move.to = "hv2", .move.forget = HV_FORGET_LATE_COPY
+    host.there = (struct hv_seen){.present = true, .state = SKEIN__VM_STATE__VM_STOPPED};
+    refused(RUN(LATE_COPY), ERR_CONFLICT, "not running on hv2");
+    host.there.state = SKEIN__VM_STATE__VM_RUNNING;
+    assert_ok(RUN(LATE_COPY), &err);
+}
+
 static void malformed_jobs_are_refused(void **state _unused_)
 {
     refused(RUN(.kind = HV_KINDS), ERR_INVALID, "no operation");
@@ -619,6 +640,8 @@ int main(void)
         TEST(a_standing_order_stops_no_vm_and_stays_revoked),
         TEST(only_a_recent_shutdown_is_repeated),
         TEST(only_a_vm_that_a_reboot_has_stopped_starts_without_approval),
+        TEST(a_crashed_vm_starts_without_approval),
+        TEST(a_late_copy_is_destroyed_only_if_the_vm_runs_elsewhere),
         TEST(a_shipped_policy_cannot_pose_as_a_drain),
         TEST(a_standing_order_keeps_its_hourly_limit),
         TEST(a_restart_without_a_seal_is_not_privileged),

@@ -41,6 +41,7 @@ struct dom {
     bool waits;    /* it has arrived paused, for a handover */
     bool backup;   /* the job is a backup */
     msec job_began;
+    uint32_t restarts;
     Skein__VmState state;
 };
 

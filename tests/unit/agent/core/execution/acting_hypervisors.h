@@ -165,6 +165,7 @@ static inline void hv_look(const struct world *w, const struct dom *d, struct hv
 {
     r->seen = (struct hv_seen){
         .present = d->present, .state = d->state, .persistent = d->persistent, .job = d->job};
+    r->seen.run = d->state != SKEIN__VM_STATE__VM_STOPPED ? d->restarts + 1 : 0;
     r->seen.transfer_pending = w->transfer.pending;
     r->seen.awaits_proof = w->proof.is_awaited && d == &w->doms[0][1];
     if (d->state == SKEIN__VM_STATE__VM_RUNNING && w->running_reason != NULL)
@@ -449,6 +450,8 @@ static inline void hv_evaluate(struct world *w, struct host *h, const struct hv_
     case HV_SHUTDOWN:
     case HV_SUSPEND:
         assert_true(job->begin_by_mono > 0); /* not when its journal's disk held it up for long */
+        if (w->stops_asked > 0 && job->kind == HV_SHUTDOWN && job->action == NULL)
+            assert_int_equal(job->move.run, w->doms[h->index][vm].restarts + 1);
         w->stops_asked++;
         if (w->guests_listen)
             w->doms[h->index][vm].state = SKEIN__VM_STATE__VM_STOPPED;

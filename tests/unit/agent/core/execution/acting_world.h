@@ -25,6 +25,8 @@ static inline void check_ends(struct world *w, const struct host *h)
         bool runs_there = there->present && there->state == SKEIN__VM_STATE__VM_RUNNING;
         bool runs_here = here->present && here->state == SKEIN__VM_STATE__VM_RUNNING;
         if (host_index(item.to) == h->index) { /* it was to be stopped or started there */
+            if (here->restarts > 0)            /* it has stopped, and a user has started it again */
+                continue;
             if (item.state == EXEC_DONE && runs_here != (w->disk.moves || item.type == PLAN_START))
                 WORLD_FAIL(w, "%s: said to be %s (%s)", item.vm, exec_state_name(item.state),
                            item.evidence);

@@ -113,6 +113,21 @@ static void a_booting_guest_is_asked_again(void **state _unused_)
     attempt_done(&t);
 }
 
+static void a_vm_that_a_user_has_restarted_is_not_asked_again(void **state _unused_)
+{
+    struct attempt t;
+    stop_init(&t, "shutdown", "shutdown");
+    start(&t);
+    run(&t.w, 5000);
+    t.w.doms[0][1].restarts++; /* between two looks */
+    t.w.guests_listen = true;
+    run(&t.w, 30000);
+    assert_int_equal(the_action(&t)->state, EXEC_DONE);
+    assert_int_equal(t.w.stops_asked, 1);
+    assert_int_equal(t.w.doms[0][1].state, SKEIN__VM_STATE__VM_RUNNING);
+    attempt_done(&t);
+}
+
 static void a_save_times_out_only_after_its_last_advance(void **state _unused_)
 {
     struct attempt t;
@@ -314,6 +329,7 @@ int main(void)
         cmocka_unit_test(a_vm_that_listens_is_stopped),
         cmocka_unit_test(a_vm_that_does_not_listen_runs_on),
         cmocka_unit_test(a_booting_guest_is_asked_again),
+        cmocka_unit_test(a_vm_that_a_user_has_restarted_is_not_asked_again),
         cmocka_unit_test(a_restart_does_not_ask_twice),
         cmocka_unit_test(a_save_times_out_only_after_its_last_advance),
         cmocka_unit_test(a_vm_that_vanished_needs_an_operator_until_it_is_back),

@@ -233,6 +233,20 @@ static void an_interrupted_vm_awaits_its_own_host(void **arg)
     assert_false(desired_awaits_own_host(dev(f)));
 }
 
+static void a_crashed_vm_awaits_its_own_host_within_the_limit(void **arg)
+{
+    struct fixture *f = *arg;
+    f->rules.crash_restarts = 2;
+    for (int crashes = 1; crashes <= 3; crashes++) {
+        report(f, "hv1", HA_PRESENCE(CRASHED));
+        assert_int_equal(desired_awaits_own_host(dev(f)), crashes <= 2);
+        report(f, "hv1", HA_PRESENCE(RUNS));
+    }
+    f->now.at += 2 * 3600000;
+    report(f, "hv1", HA_PRESENCE(CRASHED));
+    assert_true(desired_awaits_own_host(dev(f)));
+}
+
 static void a_returning_host_starts_no_vm_that_was_taken_over(void **arg)
 {
     struct fixture *f = *arg;
@@ -286,6 +300,7 @@ int main(void)
         TEST(a_failed_start_changes_no_wish),
         TEST(a_vm_that_does_not_start_with_the_cluster_is_down),
         TEST(an_interrupted_vm_awaits_its_own_host),
+        TEST(a_crashed_vm_awaits_its_own_host_within_the_limit),
         TEST(a_returning_host_starts_no_vm_that_was_taken_over),
         TEST(a_restored_record_follows_a_vm_that_has_moved_and_stopped),
         TEST(a_restored_vm_that_runs_forgets_other_definitions),

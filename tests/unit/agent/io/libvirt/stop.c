@@ -77,11 +77,36 @@ static void on_poweroff_returns_after_an_ignored_shutdown(void **state _unused_)
     hv->ops->close(hv);
 }
 
+static void a_request_for_an_earlier_run_is_refused(void **state _unused_)
+{
+    struct hypervisor *hv;
+    struct err err;
+    struct hv_seen seen;
+    assert_ok(
+        hypervisor_libvirt_ops.open(&(struct hypervisor_conf){0}, "test:///default", &hv, &err),
+        &err);
+    virConnectPtr conn = virConnectOpen("test:///default");
+    virDomainPtr dom = virDomainLookupByName(conn, "test");
+    assert_ok(libvirt_seen(dom, &seen, &err), &err);
+    struct hv_move move = {.uuid = "6695eb01-f6a4-8304-79aa-97f2502e193f", .run = seen.run};
+    expect_function_call(virDomainQemuAgentCommand);
+    expect_function_call(virDomainShutdownFlags);
+    assert_ok(libvirt_shutdown(hv, &move, &err), &err);
+
+    assert_int_equal(virDomainDestroy(dom), 0);
+    assert_int_equal(virDomainCreate(dom), 0);
+    assert_err(libvirt_shutdown(hv, &move, &err), &err, ERR_CONFLICT, "has been started again");
+    virDomainFree(dom);
+    virConnectClose(conn);
+    hv->ops->close(hv);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_guest_agent_without_a_reply_is_no_failure),
         cmocka_unit_test(on_poweroff_returns_after_an_ignored_shutdown),
+        cmocka_unit_test(a_request_for_an_earlier_run_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

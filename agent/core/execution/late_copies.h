@@ -1,0 +1,30 @@
+/* late_copies.h - stops a VM that has started with this host although it runs elsewhere. Pure.
+ *
+ * A VM with local disks starts with its host, and waits for no voter. If a user has restored it on
+ * another host meanwhile, it then runs twice. The reporter holds such a copy back from the
+ * inventory, and the copy is destroyed if the other host's libvirt confirms that it runs the VM.
+ * The definition and the disks stay. */
+#ifndef SKEIN_AGENT_CORE_EXECUTION_LATE_COPIES_H
+#define SKEIN_AGENT_CORE_EXECUTION_LATE_COPIES_H
+
+#include "agent/core/inventory/reporter.h"
+
+#define LATE_COPIES_MAX 8 /* that are checked at the same time */
+
+struct late_copy {
+    char uuid[UUID_SIZE], vm[HV_NAME_MAX];
+    char host[HV_NAME_MAX]; /* of the VM's record */
+    uint64_t job;
+};
+
+struct late_copies {
+    struct late_copy items[LATE_COPIES_MAX];
+    size_t n;
+};
+
+void late_copies_tick(struct late_copies *l, struct step *s, const struct reporter *reporter);
+/* Returns true if the result belongs to such a copy. */
+bool late_copies_hv(struct late_copies *l, struct step *s, struct reporter *reporter,
+                    const struct hv_result *result);
+
+#endif

@@ -1,0 +1,115 @@
+/* all_scenarios_starts.c - VMs that should run start again without a user. See all_script.h. */
+#include "tests/sim/all_script.h"
+
+#define CRASH_RESTARTS 3 /* the default of ha.crash_restarts */
+
+static void drain_with_restart(struct sim *s, int host)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "drain", "hosts",
+                                    s->hosts[host].name, "fallback", "restart")));
+    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, host) == 0 && !has_open_plan(s));
+}
+
+static void unprotected_vm_keeps_crashing(struct sim *s)
+{
+    for (int i = 0; i < CRASH_RESTARTS; i++) {
+        ha_kill_vm(s, 0);
+        EXPECT_WITHIN(s, 30000, ha_running_on(s, 0) == HV4);
+        run_for(s, 20000);
+        EXPECT(s, !has_finding(s, "SKEIN_VMS_DOWN"));
+    }
+    ha_kill_vm(s, 0);
+    run_for(s, 2 * MINUTE);
+    EXPECT(s, ha_running_on(s, 0) < 0 && has_finding(s, "SKEIN_VMS_DOWN"));
+}
+
+/* The freeze still stops the start that follows the end of a drain. */
+static void host_returns_in_freeze(struct sim *s)
+{
+    drain_with_restart(s, HV2);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:i, s:b}", "type", "freeze", "seconds", 600, "keep_ha",
+                                    true)));
+    send_for_hosts(s, "restore", HV2);
+    ha_power_off(s, &s->hosts[HV4], MINUTE);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4);
+    EXPECT(s, ha_running_on(s, 1) < 0);
+    EXPECT_WITHIN(s, 10 * MINUTE, ha_running_on(s, 1) == HV2);
+}
+
+static void start_passes_waiting_start(struct sim *s)
+{
+    drain_with_restart(s, HV2);
+    drain_with_restart(s, HV4);
+    send_for_hosts(s, "restore", HV2);
+    EXPECT_WITHIN(s, MINUTE, has_open_plan(s));
+    send_for_hosts(s, "restore", HV4);
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) == HV4);
+    EXPECT(s, ha_running_on(s, 1) < 0);
+    EXPECT_WITHIN(s, 6 * MINUTE, ha_running_on(s, 1) == HV2);
+}
+
+static void restart_replaces_old_definition(struct sim *s)
+{
+    world_set(
+        s, HV2, 0,
+        (struct dom){.present = true, .persistent = true, .state = SKEIN__VM_STATE__VM_STOPPED});
+    send_for_hosts(s, "cordon", HV1);
+    send_for_hosts(s, "cordon", HV3);
+    run_for(s, ALL_NOTICED_MS);
+    ha_power_off(s, &s->hosts[HV4], 5 * MINUTE);
+    run_for(s, ALL_NOTICED_MS);
+    ha_confirm(s, HV4);
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) == HV2);
+}
+
+/* A user wakes hv5, which a rule closes to the VM, so only hv6 can take it. */
+static void wake_useless_host(struct sim *s)
+{
+    put_into_standby(s, HV5);
+    put_into_standby(s, HV6);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s, s:s, s:[s], s:[s, s]}}", "type", "rule-add",
+                                    "rule", "name", "sample", "type", "run-on", "vms", s->uuids[0],
+                                    "hosts", "hv4", "hv6")));
+    s->days->wake_ms = 150000;
+    send_for_host(s, "wake", HV5);
+    EXPECT_WITHIN(s, MINUTE, s->days->hosts[HV5].is_booting);
+}
+
+static void restart_wakes_beside_booting_host(struct sim *s)
+{
+    wake_useless_host(s);
+    ha_power_off(s, &s->hosts[HV4], 10 * MINUTE);
+    run_for(s, ALL_NOTICED_MS);
+    ha_confirm(s, HV4);
+    EXPECT_WITHIN(s, 30000, s->days->hosts[HV6].is_booting);
+    EXPECT(s, s->days->hosts[HV5].is_booting);
+    EXPECT_WITHIN(s, 4 * MINUTE, ha_running_on(s, 0) == HV6);
+}
+
+static void drain_wakes_beside_booting_host(struct sim *s)
+{
+    wake_useless_host(s);
+    send_for_hosts(s, "drain", HV4);
+    EXPECT_WITHIN(s, MINUTE, s->days->hosts[HV6].is_booting);
+    EXPECT(s, s->days->hosts[HV5].is_booting);
+    EXPECT_WITHIN(s, 4 * MINUTE, ha_running_on(s, 0) == HV6);
+}
+
+static void delay_starts_on_hv2(struct sim *s)
+{
+    pin_vms(s);
+    all_set_gates(s, json_pack("[{s:s, s:[s], s:[s], s:i}]", "name", "notice", "classes", "start",
+                               "hosts", "hv2", "notice_seconds", 240));
+}
+
+const struct all_scenario all_start_scenarios[] = {
+    {"unprotected-vm-keeps-crashing", 4, "", "4", .play = unprotected_vm_keeps_crashing},
+    {"host-returns-in-freeze", 4, "", "42", .play = host_returns_in_freeze, .arrange = pin_vms},
+    {"start-passes-waiting-start", 4, "", "42", .play = start_passes_waiting_start,
+     .arrange = delay_starts_on_hv2},
+    {"restart-replaces-old-definition", 4, "ha", "4", .play = restart_replaces_old_definition},
+    {"restart-wakes-beside-booting-host", 6, "ha standby", "4",
+     .play = restart_wakes_beside_booting_host},
+    {"drain-wakes-beside-booting-host", 6, "standby", "4", .play = drain_wakes_beside_booting_host},
+    {0},
+};
