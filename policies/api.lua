@@ -322,7 +322,7 @@ function Memory:pct() end
 ---@field model number? watts at this CPU usage, from the power curve
 ---@field can_wake boolean?
 ---@field wake_seconds integer?
----@field wakes_24h integer? wake-ups within the last 24 hours; after two, no plan of a policy puts the host into standby
+---@field wakes_24h integer? wake-ups within the last 24 hours
 ---@field standby_allowed boolean?
 ---@field spare_voter boolean the host is a voter, but may enter standby because `c.limits.reserve` is "standby"
 ---@field standby_by string? for a host in standby: the policy that powered it down

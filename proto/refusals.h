@@ -390,6 +390,9 @@ enum refusal_by {
       "a limit on the number of migrations does not allow this move", "raise the limit")           \
     X(MOVES_PER_HOUR, OF_MOVE, PASSES, BY_PLANNER, "the hourly migration limit has been reached",  \
       "wait, or raise moves_per_hour")                                                             \
+    X(WRITE_BUDGET, OF_MOVE, PASSES, BY_PLANNER,                                                   \
+      "power saving would write more disk data to a host than its budget allows",                  \
+      "wait, or raise the setting power.write_budget_gib")                                         \
     X(N_PLUS, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON | BY_CHECKER,                                 \
       "the move would leave too little spare capacity to survive a host failure", "add a host")    \
     X(RULE_ANTI_AFFINITY, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                  \

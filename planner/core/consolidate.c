@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "planner/core/constraints/disk_writes.h"
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/donors.h"
 #include "planner/core/room.h"
 #include "proto/base/sorted.h"
@@ -370,6 +372,22 @@ static void say_why_not(struct solve *x, const struct donors *d)
     }
 }
 
+static void refuse_hosts_over_write_budget(struct solve *x)
+{
+    const struct planner_problem *p = x->p;
+    for (int h = 0; h < p->model->n_hosts && disk_writes_are_limited(p); h++) {
+        struct fit_refusal why;
+        bool is_source = p->n_sources == 0 || ARRAY_CONTAINS(p->sources, p->n_sources, h);
+        if (!is_source || (p->awake != NULL && p->awake[h]))
+            continue;
+        if (disk_writes_check_emptying(p->model, h, &why) == FIT_OK ||
+            sleeping_reserve_host_has_pinned_vm(p->model, h, NULL))
+            continue;
+        solve_refuse(x, MODEL_NONE, h, fit_code_name(why.code))->why = why;
+        snprintf(x->reason, sizeof x->reason, "%s", why.message);
+    }
+}
+
 void solve_consolidate(struct solve *x)
 {
     const struct instance *in = x->s->in;
@@ -377,6 +395,8 @@ void solve_consolidate(struct solve *x)
     _cleanup_(donors_done) struct donors donors;
     donors_init(&donors, x);
     say_why_not(x, &donors);
+    if (donors.n == 0)
+        refuse_hosts_over_write_budget(x);
     if (donors.most == 0)
         return;
     struct packing p = {.x = x,

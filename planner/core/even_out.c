@@ -20,6 +20,7 @@ static bool is_no_worse(struct solve *x, int vm, int host)
     return solve_block_delta(x, vm, host) != STATE_INFEASIBLE &&
            state_soft_delta(x->s, vm, host) <= 0 &&
            lower_wishes(x->l, vm, host) <= lower_wishes(x->l, vm, from) &&
+           lower_disk_cost(x->l, vm, host) <= lower_disk_cost(x->l, vm, from) &&
            lower_thermal_cost(x->l, vm, host) <= lower_thermal_cost(x->l, vm, from);
 }
 

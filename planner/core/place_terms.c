@@ -5,7 +5,7 @@
 #include "planner/core/model/prefetch.h"
 #include "planner/core/model/traits.h"
 #include "planner/core/place_priv.h"
-#include "planner/core/standby_bound.h"
+#include "planner/core/spare_hosts.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -98,7 +98,10 @@ void place_terms_index(struct placing *x)
     index_preferences(x);
     x->is_spare = xcalloc((size_t)x->n_hosts + 1, sizeof *x->is_spare);
     if (json_array_size(json_object_get(x->policies->terms, "packing_policies")) > 0)
-        standby_mark_spare_hosts(x->job->base, x->is_spare);
+        spare_hosts_mark(x->job->base, QUANTITY_UNKNOWN, x->is_spare);
+    else if (json_array_size(json_object_get(x->policies->terms, "waking_policies")) > 0 &&
+             spare_hosts_are_bad_for_vm(x->job->model, x->job->first))
+        spare_hosts_mark(x->job->base, SPARE_HOSTS_QUIET_NIGHT, x->is_spare);
     for (size_t i = json_array_size(list); i-- > 0;) {
         json_int_t index = json_integer_at_path(json_array_get(list, i), "host");
         if (index < 0 || index >= x->n_hosts)
@@ -160,10 +163,14 @@ static int object_to_spare_host(const struct placing *x, int host, struct planne
     if (!x->is_spare[host])
         return 0;
     const json_t *policies = json_object_get(x->policies->terms, "packing_policies");
+    bool is_packing = json_array_size(policies) > 0;
+    if (!is_packing)
+        policies = json_object_get(x->policies->terms, "waking_policies");
     if (ret != NULL) {
         _cleanup_json_ json_t *term = json_pack("{s:O}", "policy", json_array_get(policies, 0));
         _cleanup_(freep) char *message =
-            xasprintf("%s is being emptied to save power", x->m->hosts[host].name);
+            xasprintf("%s %s to save power", x->m->hosts[host].name,
+                      is_packing ? "is being emptied" : "is emptied at night");
         object(term, message, ret);
     }
     return (int)json_array_size(policies);

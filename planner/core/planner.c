@@ -15,6 +15,7 @@
 #include "planner/core/refine/refine.h"
 #include "planner/core/result.h"
 #include "planner/core/solve.h"
+#include "planner/core/spare_hosts.h"
 #include "planner/core/tiers.h"
 #include "planner/core/wake.h"
 #include "proto/base/util.h"
@@ -665,6 +666,41 @@ void planner_result_reject_trial(struct planner_result *kept, const struct plann
     kept->proven = kept->cheapest = false;
 }
 
+/* Counts the plan's standbys, except those of the hosts in `except`, which may be NULL. */
+static int count_standbys(const struct planner_result *r, const bool *except)
+{
+    int n = 0;
+    for (const struct planner_action *a = r->actions; a < r->actions + r->n_actions; a++)
+        n += a->type == PLAN_STANDBY && (except == NULL || !except[a->to]);
+    return n;
+}
+
+/* If the search has emptied other hosts than the best ones, packs once more with those. The new
+ * plan replaces *r if as many hosts sleep. Both searches share one effort budget. */
+static int prefer_spare_hosts(const struct planner_problem *p, struct planner_result **r,
+                              struct err *err)
+{
+    int n = p->mode == PLANNER_CONSOLIDATE ? count_standbys(*r, NULL) : 0;
+    _cleanup_(planner_result_freep) struct planner_result *other = NULL;
+    _cleanup_(freep) bool *others = n > 0 ? spare_hosts_list_others(p, n) : NULL;
+    if (others == NULL || count_standbys(*r, others) == n)
+        return 0;
+    struct planner_problem spare = *p;
+    spare.awake = others;
+    spare.effort = effort_of(p) - (*r)->effort;
+    int rc = run_with_power(&spare, &other, err);
+    if (rc < 0)
+        return rc;
+    other->effort = (*r)->effort += other->effort;
+    (*r)->stopped_by = other->stopped_by;
+    if (is_done(other) && count_standbys(other, NULL) >= n) {
+        other->proven = other->cheapest = false; /* it had fewer choices */
+        planner_result_free(*r);
+        *r = TAKE_PTR(other);
+    }
+    return 0;
+}
+
 int planner_run(const struct planner_problem *p, struct planner_result **ret, struct err *err)
 {
     struct planner_problem with = *p;
@@ -679,12 +715,16 @@ int planner_run(const struct planner_problem *p, struct planner_result **ret, st
         with.awake = awake;
     _cleanup_(freep) uint8_t *extra_moves = count_extra_moves(p);
     with.extra_moves = extra_moves;
+    _cleanup_(freep) bool *spare = spare_hosts_list_for_plan(p);
+    with.spare = spare;
     if (p->should == PLANNER_SHOULD_AUTO)
         with.should = tiers_first_pass(p);
     if ((rc = run_with_power(&with, &kept, err)) < 0)
         return rc;
     if (p->mode == PLANNER_CONSOLIDATE && p->should == PLANNER_SHOULD_AUTO && kept->n_actions > 0 &&
         is_done(kept) && (rc = keep_domains_apart(&with, &kept, err)) < 0)
+        return rc;
+    if (is_done(kept) && (rc = prefer_spare_hosts(&with, &kept, err)) < 0)
         return rc;
     if (p->should == PLANNER_SHOULD_AUTO && with.should == PLANNER_SHOULD_KEEP &&
         tiers_unmet(p, kept) > 0) {

@@ -2,6 +2,7 @@
 
 #include "planner/core/constraints/lower.h"
 #include "planner/core/constraints/sleeping_reserve.h"
+#include "planner/core/constraints/spare_order.h"
 #include "proto/base/order.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
@@ -29,6 +30,8 @@ enum standby_obstacle standby_find_cause(const struct model *m, const struct mod
     enum standby_obstacle obstacle = standby_find_obstacle(h);
     if (obstacle != STANDBY_VOTER || !sleeping_reserve_is_on(m))
         return obstacle;
+    if (spare_order_host_is_chosen(h) && find_obstacle_besides_vote(h) != STANDBY_POSSIBLE)
+        return find_obstacle_besides_vote(h);
     bool is_any_tested = false;
     for (const struct model_host *other = m->hosts; other < m->hosts + m->n_hosts; other++) {
         if (other->voter != TRI_YES)
@@ -129,35 +132,4 @@ int standby_compute_bound(const struct model *m, milli used_cores, int64_t losse
     int reserved =
         MIN(most_asleep(m, MEMORY, memory, losses), most_asleep(m, VCPUS, vcpus, losses));
     return MIN(packed, reserved);
-}
-
-struct candidate {
-    int host;
-    int64_t allocated_mib;
-};
-
-static int emptiest_first(const void *left, const void *right)
-{
-    const struct candidate *a = left, *b = right;
-    if (a->allocated_mib != b->allocated_mib)
-        return a->allocated_mib < b->allocated_mib ? -1 : 1;
-    return a->host - b->host;
-}
-
-void standby_mark_spare_hosts(const struct model *m, bool *ret)
-{
-    _cleanup_(freep) struct candidate *list = xcalloc((size_t)m->n_hosts + 1, sizeof *list);
-    int n = 0, spare_voter = sleeping_reserve_find_spare_voter(m);
-    int n_spare = standby_compute_max_standby_hosts(m, QUANTITY_UNKNOWN);
-    for (int host = 0; host < m->n_hosts; host++) {
-        const struct model_host *h = &m->hosts[host];
-        bool may_sleep = host == spare_voter || standby_find_obstacle(h) == STANDBY_POSSIBLE;
-        if (h->state == HOST_STANDBY)
-            n_spare--;
-        else if (may_sleep)
-            list[n++] = (struct candidate){host, host_sum_vm_memory_mib(m, h)};
-    }
-    qsort(list, (size_t)n, sizeof *list, emptiest_first);
-    for (int i = 0; i < MIN(n, n_spare); i++)
-        ret[list[i].host] = true;
 }

@@ -31,7 +31,4 @@ int standby_compute_max_standby_hosts(const struct model *m, milli used_cores);
 /* The same with a reserve for exactly this many failures, which may be 0. */
 int standby_compute_bound(const struct model *m, milli used_cores, int64_t losses);
 
-/* Sets ret[host] for the emptiest running hosts that the bound leaves to spare. */
-void standby_mark_spare_hosts(const struct model *m, bool *ret);
-
 #endif

@@ -18,9 +18,6 @@
 #define TRIALS_SMALL 48
 #define TRIALS_LARGE 6
 #define TRIALS_BY_CAPACITY 4
-/* A host with this many wake-ups within 24 hours stays up. That limits each host to four changes of
- * its power state per day. */
-#define WAKES_PER_DAY 2
 
 /* ---- choosing the hosts to wake ---- */
 
@@ -249,7 +246,7 @@ static int64_t missing(const struct planner_result *r)
         const struct planner_refusal *x = &r->refusals[i];
         n += x->vm != MODEL_NONE && x->host == MODEL_NONE &&
              refusal_get(x->why.code)->of == OF_MOVE && x->why.code != FIT_LIMIT &&
-             x->why.code != FIT_MOVES_PER_HOUR;
+             x->why.code != FIT_MOVES_PER_HOUR && x->why.code != FIT_WRITE_BUDGET;
     }
     return n;
 }
@@ -470,8 +467,7 @@ bool wake_host_must_stay_up(const struct model *m, int host, msec now)
     const struct model_host *h = &m->hosts[host];
     bool is_recent = h->woken_at != QUANTITY_UNKNOWN && h->woken_at <= now &&
                      now - h->woken_at < sat_mul(m->limits.min_up_seconds, 1000);
-    return is_recent || known_or_zero(h->wakes_24h) >= WAKES_PER_DAY || h->needed_for != NULL ||
-           text_is(model_tag(&h->tags, "standby"), "never");
+    return is_recent || h->needed_for != NULL || text_is(model_tag(&h->tags, "standby"), "never");
 }
 
 bool wake_any_drain_has_vms_to_move(const struct model *m, msec now)

@@ -1,8 +1,8 @@
 /* wake.h - decides which hosts in standby to wake, for all kinds of plans. Pure.
  *
  * A host is woken only if a plan cannot reach its goal without that host. Hosts that draw less
- * power are woken first. A woken host stays up for a minimum time, while it has had two wake-ups
- * within a day, and while a plan, a rolling update or a placement needs it. */
+ * power are woken first. A woken host stays up for a minimum time, and while a plan, a rolling
+ * update or a placement needs it. */
 #ifndef SKEIN_PLANNER_CORE_WAKE_H
 #define SKEIN_PLANNER_CORE_WAKE_H
 
@@ -45,7 +45,7 @@ int wake_make_plan_that_wakes_hosts(const struct planner_problem *p, struct plan
 /* Describes h->needed_for, which must not be NULL, for use in a message. */
 const char *wake_describe_why_host_is_needed(const struct model_host *h);
 
-/* Returns true if the host has woken recently or often, is needed, or has standby=never. */
+/* Returns true if the host has woken recently, is needed, or has standby=never. */
 bool wake_host_must_stay_up(const struct model *m, int host, msec now);
 
 /* Returns true if a drain still has VMs to move. Any host may be needed for them or for N+k. */

@@ -25,8 +25,10 @@ void import_forget_recent_events(json_t *snapshot)
 {
     json_object_del(snapshot, "history");
     json_object_del(snapshot, "decision_state");
-    JSON_EACH (host, json_object_get(snapshot, "hosts"))
+    JSON_EACH (host, json_object_get(snapshot, "hosts")) {
         json_object_del(json_object_get(host, "power"), "woken_at");
+        json_object_del(json_object_get(host, "power"), "written_mib");
+    }
     JSON_EACH (vm, json_object_get(snapshot, "vms")) {
         json_object_del(vm, "last_move");
         json_object_del(vm, "moves_24h");

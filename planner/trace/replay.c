@@ -153,6 +153,7 @@ int replay_new(const struct trace *t, struct replay **ret, struct err *err)
     }
     qsort(r->keys, r->n_keys, sizeof *r->keys, by_key);
     r->now = t->at[0];
+    fleet_init_disks(r);
     fleet_follow_vms(r);
     profile_init(&r->profile);
     profile_take(&r->profile, json_object_get(json_object_get(r->doc, "history"), "week"));
@@ -169,8 +170,10 @@ void replay_free(struct replay *r)
     json_decref(r->doc);
     json_decref(r->host_index);
     free(r->hosts);
-    for (int v = 0; v < r->n_vms; v++)
+    for (int v = 0; v < r->n_vms; v++) {
         buf_done(&r->vms[v].text);
+        free(r->vms[v].copies);
+    }
     free(r->vms);
     free(r->keys);
     free(r->rows);
@@ -257,6 +260,7 @@ void replay_host(const struct replay *r, int host, struct replay_host *ret)
                                 .watts = h->watts,
                                 .celsius_per_watt = fleet_celsius_per_watt(r, host),
                                 .inlet_celsius = h->inlet,
+                                .written_mib = h->written_mib,
                                 .vms = h->n_vms,
                                 .awake = h->power == FLEET_ON};
 }

@@ -57,6 +57,7 @@ struct replay_totals {
     double active_s, overloaded_s;             /* of hosts */
     long migrations, pingpongs, excursions;    /* excursions: times a processor passed its limit */
     double moved_mib;                          /* memory size of the VMs that moved */
+    double written_mib;                        /* by disk copies */
     double throttled_vm_s;                     /* of VMs on hosts at their throttling temperature */
     double overheated_s;                       /* of hosts above their maximum CPU temperature */
     double standby_s;                          /* of hosts */
@@ -74,6 +75,7 @@ struct replay_host {
     double celsius; /* CPU temperature, or NAN if it is not known */
     double asked, cores, watts;
     double celsius_per_watt, inlet_celsius; /* NAN: not known */
+    double written_mib;                     /* by disk copies, so far */
     int vms;
     bool awake;
 };

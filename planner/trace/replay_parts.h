@@ -5,6 +5,7 @@
 #include "planner/core/energy.h"
 #include "planner/core/model/model.h"
 #include "planner/core/model/profile.h"
+#include "planner/core/model/write_budget.h"
 #include "planner/trace/replay.h"
 
 enum fleet_power { FLEET_ON, FLEET_STANDBY, FLEET_WAKING };
@@ -44,7 +45,9 @@ struct fleet_host {
     struct fleet_look look;
     double capacity_mib; /* for VMs; 0: not known */
     double capacity_vcpus;
-    double used_mib; /* follows the moves; NAN: not known */
+    double used_mib;    /* follows the moves; NAN: not known */
+    double written_mib; /* by all disk copies */
+    struct write_charge charge;
 };
 
 /* A plan's shutdown or start overrules the trace. */
@@ -64,6 +67,13 @@ enum vm_value {
         N_VM_VALUES
 };
 
+/* A host's copy of one file of a VM that has left. */
+struct fleet_copy {
+    int file, host;
+    int64_t unchanged_mib; /* at `since` */
+    msec since;
+};
+
 struct fleet_vm {
     json_t *doc;     /* within replay.doc; change it only through fleet_edit_vm() */
     const char *id;  /* its UUID, or else its name; within doc */
@@ -75,7 +85,8 @@ struct fleet_vm {
         int host, moves_24h;
         msec last_move;
         bool is_idle;
-    } written; /* what doc says */
+        int64_t copies_hour; /* counted from 1970 */
+    } written;               /* what doc says */
 
     int host; /* -1: nowhere */
     int left; /* the host before, or -1 */
@@ -88,6 +99,8 @@ struct fleet_vm {
     msec last_move;         /* wall, or QUANTITY_UNKNOWN */
     int moves_24h;
     double vcpus, memory_mib, used_mib;
+    struct fleet_copy *copies; /* owned */
+    size_t n_copies, cap_copies;
 };
 
 /* A host during one sample; NAN: not known. */
@@ -100,11 +113,13 @@ struct fleet_past {
 /* One action of a plan under way. */
 struct fleet_act {
     enum plan_action_type type;
-    int mover;        /* whose plan it is: index of replay.movers */
-    int step, vm;     /* vm -1: concerns the host */
-    int from, to;     /* from -1: not known */
-    bool is_offline;  /* the VM was shut off when the plan began */
-    bool is_final;    /* of a shutdown */
+    int mover;       /* whose plan it is: index of replay.movers */
+    int step, vm;    /* vm -1: concerns the host */
+    int from, to;    /* from -1: not known */
+    bool is_offline; /* the VM was shut off when the plan began */
+    bool is_final;   /* of a shutdown */
+    bool copies_disks;
+    bool saves_power; /* its disk copy is charged to the write budget */
     msec takes, ends; /* ends -1: not begun */
 };
 
@@ -142,6 +157,7 @@ struct replay {
     struct replay_power_change *power_changes;
     size_t n_power_changes, cap_power_changes;
     double standby_watts;
+    int64_t write_budget_gib;
 };
 
 void fleet_count(struct replay *r); /* what each host is asked for */
@@ -169,6 +185,13 @@ void fleet_start_vm(struct replay *r, struct fleet_vm *vm, const char *policy);
 void fleet_set_vm_memory(struct replay *r, struct fleet_vm *vm, double used_mib);
 void fleet_change_power(struct replay *r, struct fleet_host *h, enum fleet_power power,
                         const char *policy);
+
+/* Reads the first snapshot's kept copies and write budget. */
+void fleet_init_disks(struct replay *r);
+/* Call this before the migration's VM changes its host. */
+void fleet_copy_disks(struct replay *r, const struct fleet_act *a);
+/* Writes the present state of the kept copies and the write budget into replay.doc. */
+void fleet_update_disks(struct replay *r);
 
 /* End the actions that are due, and begin the steps that follow them. */
 void fleet_end_due(struct replay *r);

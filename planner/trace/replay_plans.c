@@ -52,6 +52,7 @@ static bool act_new(const struct replay *r, const struct plan_action *a, int mov
     ret->takes = MAX(a->estimate.ms, (msec)1);
     if (ret->vm < 0 || ret->to < 0)
         return false;
+    ret->copies_disks = a->how.storage != MIGRATE_STORAGE_NONE;
     ret->is_offline = !r->vms[ret->vm].is_active;
     /* The trace itself shows what became of the VMs of a drain. */
     if (a->type == PLAN_SHUTDOWN || a->type == PLAN_START)
@@ -242,9 +243,13 @@ void fleet_end_due(struct replay *r)
     size_t kept = 0;
     for (size_t i = 0; i < r->n_acts; i++) {
         struct fleet_act a = r->acts[i];
-        if (a.ends < 0 || a.ends > r->now)
+        if (a.ends < 0 || a.ends > r->now) {
             r->acts[kept++] = a;
-        else if (a.type == PLAN_WAKE)
+            continue;
+        }
+        if (a.type == PLAN_MIGRATE)
+            fleet_copy_disks(r, &a);
+        if (a.type == PLAN_WAKE)
             r->hosts[a.to].power = FLEET_ON;
         else if (a.type == PLAN_MIGRATE && a.is_offline)
             r->vms[a.vm].host = a.to;
@@ -290,6 +295,8 @@ bool replay_begin(struct replay *r, const struct plan_doc *plan)
     size_t n = 0;
     for (int i = 0; i < plan->n_actions; i++)
         n += act_new(r, &plan->actions[i], mover, &acts[n]);
+    for (size_t i = 0; i < n; i++)
+        acts[i].saves_power = json_is_true(json_object_get(plan->body, "saves_power"));
     if (n == 0 || (optimises(r, mover) && find_rival(r, acts, n, false) >= 0))
         return false;
     for (int rival; (rival = find_rival(r, acts, n, true)) >= 0;)

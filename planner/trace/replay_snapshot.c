@@ -193,6 +193,7 @@ int replay_snapshot(struct replay *r, char **ret, size_t *ret_len, struct err *e
         if (!r->vms[v].gone)
             set_vm(r, &r->vms[v], v);
     set_vm_externals(r);
+    fleet_update_disks(r);
     past_put(r, part(r->doc, "history"));
     set_external(r, "cluster", "", r->doc);
     json_t *week = profile_json(&r->profile);

@@ -42,6 +42,7 @@ static const struct {
     {"energy.", "only reports use it"},
     {"issuer.", "the I/O shell renews certificates"},
     {"network.", "the simulated VMs have no networks"},
+    {"power.write_budget_gib", "no simulated day copies that much"},
     {"storage.keep_copies", "the simulated hosts keep no copies"},
     {"storage.unlocked", "all disks have locks in this mode"},
 };

@@ -38,9 +38,10 @@ static void check_tag(const struct preview *p, const struct tag_key *tag, const 
     if (tag_key_check_spelling(tag->kind, tag->key, &doubt) < 0)
         api_warn(p->warnings, WARNING_NO_EFFECT, "%s", doubt.msg);
     if (strcmp(tag->key, "standby") == 0 && strcasecmp(value, "never") != 0 &&
-        strcasecmp(value, "keep") != 0)
+        strcasecmp(value, "keep") != 0 && strcasecmp(value, "prefer") != 0)
         api_warn(p->warnings, WARNING_NO_EFFECT,
-                 "this value has no effect; standby=never keeps a host awake, and standby=keep "
+                 "this value has no effect; standby=never keeps a host awake, standby=prefer lets "
+                 "it sleep first, and standby=keep "
                  "keeps it in standby");
 }
 

@@ -7,6 +7,7 @@
 #include "agent/core/model/file_params.h"
 #include "agent/core/model/fleet_copies.h"
 #include "agent/core/model/fleet_files.h"
+#include "agent/core/model/fleet_writes.h"
 #include "agent/core/model/learn.h"
 #include "agent/core/model/reported.h"
 #include "agent/core/model/snapshot.h"
@@ -351,6 +352,8 @@ struct fleet_model *fleet_build(const struct view *view, const struct state *sta
     external_put(fleet, s->conf->external, s->now.mono);
     fleet_add_files(fleet, view);
     fleet_add_kept_copies(fleet, view, state, s);
+    if (state != NULL)
+        fleet_add_writes(fleet, state, &s->now);
     if (json_object_get(fleet->terms, "site_links") != NULL)
         fleet_add_disk_sizes(fleet, view);
     return fleet;

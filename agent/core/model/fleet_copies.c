@@ -4,11 +4,10 @@
 #include "agent/core/storage/difference.h"
 #include "agent/core/storage/verbatim.h"
 #include "planner/core/model/fields_value.h"
+#include "planner/core/model/kept_copies.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
 
-/* Until a VM has returned to a host once, this share of its disks is assumed to change in a day. */
-#define DEFAULT_CHANGE_PERMILLE 50
 #define DEFAULT_PERIOD_MS ((msec)86400000)
 /* A guest rewrites the same blocks again and again, so a short absence overstates its rate. */
 #define PERIOD_MIN_MS ((msec)3600000)
@@ -96,7 +95,7 @@ static struct change_rate learn_rate(const struct facts *f, const struct model_v
                                         MAX(away, PERIOD_MIN_MS)};
         }
     }
-    return (struct change_rate){DEFAULT_CHANGE_PERMILLE, DEFAULT_PERIOD_MS};
+    return (struct change_rate){KEPT_COPIES_DAILY_CHANGE_PERMILLE, DEFAULT_PERIOD_MS};
 }
 
 /* The age counts in whole periods, so that the snapshot does not change with every minute. */

@@ -108,6 +108,7 @@ static json_t *figures(const struct replay *r)
                                           s->standby_s / 3600, "wake_ups", (json_int_t)s->wakes,
                                           "most_power_changes", s->most_power_changes));
     json_object_set_new(all, "throttled_vm_minutes", json_real(s->throttled_vm_s / 60));
+    json_object_set_new(all, "gib_written", json_real(s->written_mib / 1024));
     json_object_set_new(all, "shutdowns", json_integer(s->shutdowns));
     json_object_set_new(all, "starts", json_integer(s->starts));
     return all;
@@ -170,6 +171,7 @@ static const struct measure {
 } measures[] = {
     {"migrations", "moves", 0},
     {"gib_moved", "memory moved (GiB)", 0},
+    {"gib_written", "disk data written (GiB)", 0},
     {"pingpongs", "moves reversed within a day", 0},
     {"unmet_pct", "unmet CPU demand (%)", 3},
     {"overloaded_minutes", "overloaded (host-minutes)", 0},

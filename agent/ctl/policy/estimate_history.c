@@ -67,6 +67,10 @@ static json_t *list_hosts(const struct replay *r, const struct trace *t)
                             "voter", json_path_is_true(doc, "voter"), "idle_watts",
                             rounded(energy_model_from_host(doc).watts[0]), "standby_hours",
                             rounded((double)total / ESTIMATE_HOUR_MS), "periods", periods));
+        struct replay_host host;
+        replay_host(r, (int)h, &host);
+        json_object_set_new(json_array_get(list, h), "gib_written",
+                            rounded(host.written_mib / 1024));
     }
     return list;
 }
@@ -147,6 +151,7 @@ static json_t *describe(const struct estimator *e, const struct trace *t,
         list_hosts(e->replay, t), "nights", list_nights(e, baseline, t->last), "window",
         estimator_describe_night(e), "power", estimate_count_power_sources(t->base),
         "standby_watts", e->request->standby_watts, "policies", "warnings");
+    json_object_set_new(result, "gib_written", rounded(sum->written_mib / 1024));
     for (int i = 0; i < e->backtest.n_policies; i++) {
         const struct backtest_policy *p = &e->backtest.policies[i];
         json_array_append_new(json_at(result, "policies"), json_string(p->name));

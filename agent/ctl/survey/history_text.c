@@ -4,6 +4,7 @@
 #include "agent/ctl/survey/history.h"
 #include "agent/ctl/survey/survey_text.h"
 #include "planner/core/constraints/sleeping_reserve.h"
+#include "planner/core/model/kept_copies.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
 
@@ -110,6 +111,12 @@ void history_say_effects(const json_t *h, json_t *to)
         "Wake-ups: %.0f.",
         n_sleeping, json_array_size(json_at(h, "hosts")), history_number(h, "standby_host_hours"),
         history_number(h, "migrations"), history_number(h, "wake_ups"));
+    double most_gib = 0;
+    JSON_EACH (host, json_at(h, "hosts"))
+        most_gib = fmax(most_gib, history_number(host, "gib_written"));
+    if (most_gib > 0)
+        say(to, "Disk copies would have written %.0f GiB, and at most %.0f GiB to one host.",
+            history_number(h, "gib_written"), most_gib);
     say(to, "CPU shortage: %.3f %% of the VMs' demand with Skein, and %.3f %% without it.",
         history_number(h, "with.unmet_pct"), history_number(h, "without.unmet_pct"));
 }
@@ -216,6 +223,10 @@ void history_say_assumptions(const json_t *h, json_t *to)
         say(to, "Skein starts without knowing the usual load, so its first week can save more than "
                 "later ones.");
     say(to, "Every migration succeeds, and slows its VM by 10 %%, which counts as CPU shortage.");
+    if (history_number(h, "gib_written") > 0)
+        say(to,
+            "A host keeps a copy of a disk that leaves, and %d %% of each disk changes in a day.",
+            KEPT_COPIES_DAILY_CHANGE_PERMILLE / 10);
     say(to, "The replay evaluates the policies hourly and when hosts become busy. Installed, Skein "
             "reacts more often.");
     say(to, "The history hides short bursts, and demand that a full host did not serve. "

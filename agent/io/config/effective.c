@@ -20,6 +20,7 @@
 #include "planner/core/model/storage_rule.h"
 #include "planner/core/model/tag_key.h"
 #include "planner/core/model/tag_values.h"
+#include "planner/core/model/write_budget.h"
 #include "proto/base/names.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
@@ -357,6 +358,7 @@ static const struct {
     {LEADER_DRAIN_SETTING, "", check_policy_name},
     {BREAKER_RESET_KEY, "", breaker_validate_setting},
     {ENERGY_PAUSE_KEY, "", power_pause_validate_setting},
+    {WRITE_BUDGET_KEY, WRITE_BUDGET_DEFAULT, write_budget_validate_setting},
     {STORAGE_LOCAL_KEY, "", storage_validate_setting_value}, /* unset is like none of its values */
     {STORAGE_KEEP_COPIES_KEY, "on", storage_validate_setting_value},
     {STORAGE_UNLOCKED_KEY, "refuse", storage_validate_setting_value},

@@ -6,8 +6,6 @@
 #include "proto/base/shell.h"
 
 #define DAY_MS ((msec)86400000)
-/* A disk that a relief has copied to a woken host is not copied back within this time. */
-#define DISK_RESTS_MS (7 * DAY_MS)
 
 static bool is_within_last(const struct planner_problem *p, msec at, msec time)
 {
@@ -19,9 +17,7 @@ static bool empties_host_for_standby(const struct planner_problem *p, const stru
     const struct model_host *h = &p->model->hosts[vm->host];
     if (h->can_wake != TRI_YES || host_vote_keeps_it_up(h))
         return false;
-    if (p->awake != NULL && p->awake[vm->host])
-        return false;
-    return !is_within_last(p, vm->last_move, DISK_RESTS_MS);
+    return p->awake == NULL || !p->awake[vm->host];
 }
 
 static bool follows_wake_up(const struct planner_problem *p)

@@ -172,7 +172,9 @@ static enum fit_code explain_core(struct lower *l, const struct state *s, int vm
                           l->p->no_return_ms / 60000);
     if (lower_drawback_forbids(l, vm, host))
         return drawbacks_check_optional_move(l->m, vm, host, ret);
-    c = explain_load(l, vm, host, ret);
+    c = lower_check_writes(l, vm, host, ret);
+    if (c == FIT_OK)
+        c = explain_load(l, vm, host, ret);
     if (c != FIT_OK)
         return c;
     if (!state_has_room(s, vm, host, &r))

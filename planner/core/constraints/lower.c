@@ -510,6 +510,8 @@ static bool allowed(void *ctx, int vm, int host)
         return false;
     if (l->has_drawbacks && lower_drawback_forbids(l, vm, host))
         return false;
+    if (l->n_disk_kinds > 0 && lower_check_writes(l, vm, host, NULL) != FIT_OK)
+        return false;
     const struct planner_verdict *v = verdicts_ask(l->verdicts, vm, host);
     return v == NULL || !v->reject;
 }

@@ -53,6 +53,7 @@ struct lower {
     bool *arrives;             /* [vm] it runs, and is being migrated to another host */
     int *numa_vms, n_numa_vms; /* those bound to NUMA nodes */
     int *disk_kinds, n_disk_kinds; /* a VM for each list of storages among those with local disks */
+    int64_t *disk_price;           /* [vm] see lower_move_price(); NULL: 0 for all */
     enum fit_code *movable;        /* [vm] FIT_OK, or why it stays */
     int *block; /* [vm] a number shared by VMs that only move together; own index else */
     int *block_first, *block_vms; /* [block] list, CSR by block number; n_vms + 1 */
@@ -156,6 +157,10 @@ int64_t lower_wishes(const struct lower *l, int vm, int host);
 int64_t lower_wish_cost(const struct lower *l, int vm, int host);
 int64_t lower_thermal_cost(const struct lower *l, int vm, int host);
 int64_t lower_drawback_cost(const struct lower *l, int vm, int host);
+/* Returns the cost of ignoring a kept copy of the VM's disks, and of blocking a spare host. */
+int64_t lower_disk_cost(const struct lower *l, int vm, int host);
+/* Checks the host's write budget for the VM alone. ret may be NULL. */
+enum fit_code lower_check_writes(const struct lower *l, int vm, int host, struct fit_refusal *ret);
 /* Returns true if the move only optimises, and the host has a drawback for the VM. */
 bool lower_drawback_forbids(const struct lower *l, int vm, int host);
 

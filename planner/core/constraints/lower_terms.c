@@ -3,8 +3,11 @@
 
 #include <string.h>
 
+#include "planner/core/constraints/copy_rule.h"
 #include "planner/core/constraints/destinations.h"
+#include "planner/core/constraints/disk_writes.h"
 #include "planner/core/constraints/drawbacks.h"
+#include "planner/core/constraints/spare_order.h"
 #include "planner/core/model/kept_copies.h"
 #include "planner/core/model/thermal_model.h"
 #include "proto/base/util.h"
@@ -151,6 +154,9 @@ bool lower_may_empty(const struct lower *l, int host, int64_t *ret_cost)
     if (!is_asked(l->p, host) || h->state != HOST_UP || h->standby_allowed == TRI_NO ||
         (l->p->awake != NULL && l->p->awake[host]))
         return false;
+    if (l->n_disk_kinds > 0 && disk_writes_are_limited(l->p) &&
+        disk_writes_check_emptying(l->m, host, NULL) != FIT_OK)
+        return false;
     for (int i = 0; i < h->n_vms; i++) {
         if (l->in.initial[h->vms[i]] < 0)
             continue;
@@ -176,6 +182,8 @@ static void set_open_costs(struct lower *l)
 
 /* More than the largest VMs cost together: 100 TiB. */
 #define RELIEF_MOVE 10000000
+/* A relief makes one more move to avoid copying this much disk data, which takes about as long. */
+#define RELIEF_MOVE_DISK_MIB 4096
 
 static milli how_dear(const struct planner_problem *p)
 {
@@ -195,8 +203,10 @@ int64_t lower_move_price(const struct lower *l, int vm)
         return MAX(sat_add(l->in.move_cost[vm], p->min_gain), (int64_t)1);
     if (has_weights(p) || p->vm_cost != NULL)
         return MAX(l->in.move_cost[vm], (int64_t)1);
-    if (p->mode == PLANNER_RELIEVE) /* of as few, the smallest: no score of a host outweighs that */
-        return sat_add(RELIEF_MOVE * counts_as(p, vm), l->in.move_cost[vm]);
+    if (p->mode == PLANNER_RELIEVE) { /* of as few, the smallest: no score outweighs that */
+        int64_t price = sat_add(RELIEF_MOVE * counts_as(p, vm), l->in.move_cost[vm]);
+        return l->disk_price != NULL ? sat_add(price, l->disk_price[vm]) : price;
+    }
     return sat_mul(l->weights.move, how_dear(p) * counts_as(p, vm)) / 1000;
 }
 
@@ -212,6 +222,32 @@ static void set_move_costs(struct lower *l, const struct planner_weights *w)
         if (l->p->vm_cost != NULL)
             cost = sat_add(cost, known_or_zero(l->p->vm_cost[v]) / 1000);
         l->in.move_cost[v] = sat_mul(cost, dearer) / 1000;
+    }
+}
+
+/* Returns the disk data that the VM's move writes to the best of the possible destinations. */
+static int64_t find_least_writes(const struct lower *l, int vm)
+{
+    int64_t least = disk_writes_get_mib(l->m, vm, l->m->vms[vm].host);
+    if (kept_copies_best_mib(&l->m->vms[vm]) == 0)
+        return least;
+    for (int h = 0; h < l->m->n_hosts; h++)
+        if (!l->in.closed[h])
+            least = MIN(least, disk_writes_get_mib(l->m, vm, h));
+    return least;
+}
+
+/* A VM that stops at night can stay on a spare host for good, so its one copy is not counted. */
+static void set_disk_prices(struct lower *l)
+{
+    if (l->p->mode != PLANNER_RELIEVE || l->n_disk_kinds == 0)
+        return;
+    l->disk_price = arena_array(&l->arena, (size_t)l->in.n_vms, sizeof *l->disk_price);
+    for (int v = 0; v < l->in.n_vms; v++) {
+        if (!l->runs[v] || l->in.fixed[v])
+            continue;
+        if (l->p->spare == NULL || !spare_order_vm_stops_at_night(&l->m->vms[v]))
+            l->disk_price[v] = sat_mul(RELIEF_MOVE, find_least_writes(l, v)) / RELIEF_MOVE_DISK_MIB;
     }
 }
 
@@ -334,6 +370,39 @@ int64_t lower_thermal_cost(const struct lower *l, int vm, int host)
     return (int64_t)THERMAL_RANK_COST * MAX(rank, 0);
 }
 
+/* Power saving repeats its moves every day, so a copy of 50 GiB outweighs any score of a host. */
+#define NIGHTLY_GIB_COST 2000
+/* More than the whole range of a policy's score, and less than a rolling update's preference. */
+#define BLOCKED_SPARE_COST 105000
+
+/* Returns true if the VM could not leave again at night, or only with a full copy of its disks. */
+static bool would_block_spare_host(const struct model *m, int v)
+{
+    const struct model_vm *vm = &m->vms[v];
+    if (!fit_has_local_disk(vm, &m->hosts[vm->host]) || spare_order_vm_stops_at_night(vm))
+        return false;
+    return !kept_copies_are_made(vm) || !copy_rule_allows_copy_to_save_power(m, v);
+}
+
+int64_t lower_disk_cost(const struct lower *l, int vm, int host)
+{
+    if (l->n_disk_kinds == 0)
+        return 0;
+    int64_t gib_cost = l->m->saves_power ? NIGHTLY_GIB_COST : l->weights.move_gib;
+    int64_t forgone_mib = kept_copies_forgone_mib(&l->m->vms[vm], &l->m->hosts[host]);
+    int64_t cost = sat_mul(gib_cost, forgone_mib) / 1024;
+    if (l->p->spare != NULL && l->p->spare[host] && would_block_spare_host(l->m, vm))
+        cost = sat_add(cost, BLOCKED_SPARE_COST);
+    return cost;
+}
+
+enum fit_code lower_check_writes(const struct lower *l, int vm, int host, struct fit_refusal *ret)
+{
+    if (l->n_disk_kinds == 0 || !disk_writes_are_limited(l->p))
+        return FIT_OK;
+    return disk_writes_check(l->m, host, disk_writes_get_mib(l->m, vm, host), ret);
+}
+
 static int64_t pair_cost(void *ctx, int vm, int host)
 {
     struct lower *l = ctx;
@@ -343,8 +412,7 @@ static int64_t pair_cost(void *ctx, int vm, int host)
     cost += lower_wish_cost(l, vm, host) + lower_thermal_cost(l, vm, host);
     cost += destinations_condition_cost(l->p->fitness_costs, host);
     cost += lower_drawback_cost(l, vm, host);
-    cost +=
-        sat_mul(w->move_gib, kept_copies_forgone_mib(&l->m->vms[vm], &l->m->hosts[host])) / 1024;
+    cost += lower_disk_cost(l, vm, host);
     if (l->p->judge != NULL && l->p->judge_only_filters)
         return l->p->judge_adds_no_cost ? cost : cost + w->score * 100;
     const struct planner_verdict *v = w->score != 0 ? verdicts_ask(l->verdicts, vm, host) : NULL;
@@ -362,6 +430,7 @@ void lower_terms(struct lower *l, const struct planner_weights *w)
     set_ratio(l, w->ratio);
     set_open_costs(l);
     set_move_costs(l, w);
+    set_disk_prices(l);
     set_owners(l, w->owner_moves);
     find_deepest(l);
     l->in.pair_cost = pair_cost;

@@ -3,12 +3,12 @@
 #include "planner/core/constraints/copy_rule.h"
 #include "planner/core/constraints/lower.h"
 #include "planner/core/constraints/side_effects.h"
+#include "planner/core/constraints/spare_order.h"
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
 
 #define PACKED_PCT 90    /* the default of memory_target */
 #define IDLE_WATTS 100.0 /* without a reading, only the size tells hosts apart */
-#define SIMILAR_COST 0.9 /* a smaller difference in idle power is within the sensors' error */
 
 /* ---- hosts that count ---- */
 
@@ -120,16 +120,6 @@ double sleeping_reserve_get_idle_cost(const struct model_host *h)
     return (watts > 0 ? (double)watts / 1000 : IDLE_WATTS) / gib;
 }
 
-/* Ignores the host's vote. */
-static bool could_sleep(const struct model *m, const struct model_host *h)
-{
-    if (h->state != HOST_UP || h->can_wake != TRI_YES || h->standby_allowed != TRI_YES)
-        return false;
-    if (text_is(model_tag(&h->tags, "standby"), "never"))
-        return false;
-    return !sleeping_reserve_host_has_pinned_vm(m, (int)(h - m->hosts), NULL);
-}
-
 /* Returns the memory that the hosts have to spare which stay up before any voter sleeps. */
 static int64_t count_spare_memory(const struct model *m)
 {
@@ -137,7 +127,7 @@ static int64_t count_spare_memory(const struct model *m)
     bool has_other_candidate = false;
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
         used = sat_add(used, host_sum_vm_memory_mib(m, h));
-        if (h->voter != TRI_YES && could_sleep(m, h))
+        if (h->voter != TRI_YES && spare_order_host_could_sleep(m, (int)(h - m->hosts)))
             has_other_candidate = true;
         else if (h->state == HOST_UP)
             capacity = sat_add(capacity, memory_of(h));
@@ -146,29 +136,6 @@ static int64_t count_spare_memory(const struct model *m)
     if (has_other_candidate)
         used = sat_mul(used, 100) / PACKED_PCT;
     return capacity - used;
-}
-
-static bool has_local_disks(const struct model *m, const struct model_host *h)
-{
-    for (int i = 0; i < h->n_vms; i++)
-        if (vm_takes_resources(&m->vms[h->vms[i]]) && fit_has_local_disk(&m->vms[h->vms[i]], h))
-            return true;
-    return false;
-}
-
-/* Avoids migrations and disk copies. Otherwise the least efficient voter goes, or the emptiest. */
-static bool is_better_sleeper(const struct model *m, const struct model_host *a,
-                              const struct model_host *b)
-{
-    int64_t load_a = host_sum_vm_memory_mib(m, a), load_b = host_sum_vm_memory_mib(m, b);
-    double cost_a = sleeping_reserve_get_idle_cost(a), cost_b = sleeping_reserve_get_idle_cost(b);
-    if ((load_a == 0) != (load_b == 0))
-        return load_a == 0;
-    if (has_local_disks(m, a) != has_local_disks(m, b))
-        return has_local_disks(m, b);
-    if (MIN(cost_a, cost_b) < SIMILAR_COST * MAX(cost_a, cost_b))
-        return cost_a > cost_b;
-    return load_a <= load_b;
 }
 
 /* A witness is not in the model, so two voters can suffice here. The leader knows them all. */
@@ -191,15 +158,13 @@ int sleeping_reserve_find_spare_voter(const struct model *m)
         return MODEL_NONE;
     int64_t spare_mib = count_spare_memory(m);
     int best = MODEL_NONE;
+    _cleanup_(freep) bool *candidates = xcalloc((size_t)m->n_hosts + 1, sizeof *candidates);
     for (int i = 0; i < m->n_hosts; i++) {
         const struct model_host *h = &m->hosts[i];
-        if (h->voter != TRI_YES || !sleeping_reserve_host_qualifies(h))
-            continue;
-        if (memory_of(h) > spare_mib || !could_sleep(m, h))
-            continue;
-        if (best == MODEL_NONE || is_better_sleeper(m, h, &m->hosts[best]))
-            best = i;
+        candidates[i] =
+            h->voter == TRI_YES && sleeping_reserve_host_qualifies(h) && memory_of(h) <= spare_mib;
     }
+    spare_order_choose(m, candidates, 1, &best);
     return best;
 }
 

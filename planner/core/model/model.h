@@ -181,9 +181,11 @@ struct model_host {
     const char *stays_awake;
     /* Why the host might not return from standby after a failure, as a clause, or NULL. */
     const char *reserve_obstacle;
-    enum tri stores_bmcs; /* it can wake every host that has a BMC */
-    bool is_being_woken;  /* derived: the plan that is being searched wakes it first */
-    bool spare_voter;     /* derived: it votes, but may enter standby (sleeping_reserve.h) */
+    int64_t written_mib;   /* its unpaid charge (write_budget.h); unknown: none */
+    bool has_standby_wish; /* derived: the policy that is being evaluated names it in c:standby */
+    enum tri stores_bmcs;  /* it can wake every host that has a BMC */
+    bool is_being_woken;   /* derived: the plan that is being searched wakes it first */
+    bool spare_voter;      /* derived: it votes, but may enter standby (sleeping_reserve.h) */
 
     struct model_storage *storage;
     int n_storage;
@@ -283,6 +285,10 @@ struct model_vm {
     int64_t local_disks, largest_disk_mib; /* 0 unless the VM has several local disks */
     struct model_file *files;
     int n_files;
+    /* These describe all local disks together, and count only if there is no list of files. */
+    enum tri by_difference;
+    struct model_kept_copy *kept_copies;
+    int n_kept_copies;
     struct model_strings copy_refusals; /* "HOST CODE: MESSAGE"; HOST "*" means every host */
     struct model_strings networks;
     bool accepts_network_loss; /* the request has --accept-loss networks */
@@ -364,10 +370,11 @@ struct model_limits {
     int64_t drain_concurrency; /* if not 0, a drain may raise the three limits above to this */
     int64_t plan_actions, plan_bytes; /* if not 0, a larger drain is planned in parts */
     int64_t n_plus;
-    const char *reserve;    /* "standby": hosts in standby count towards n_plus; or NULL */
-    int64_t moves_per_hour; /* that no one waits for; QUANTITY_UNKNOWN: see allowance.h */
-    milli min_gain;         /* what moves must save for what they cost */
-    int64_t min_up_seconds; /* a woken host does not enter standby within this time */
+    const char *reserve;      /* "standby": hosts in standby count towards n_plus; or NULL */
+    int64_t moves_per_hour;   /* that no one waits for; QUANTITY_UNKNOWN: see allowance.h */
+    milli min_gain;           /* what moves must save for what they cost */
+    int64_t min_up_seconds;   /* a woken host does not enter standby within this time */
+    int64_t write_budget_gib; /* see write_budget.h */
 };
 
 struct model {

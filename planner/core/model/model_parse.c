@@ -4,6 +4,7 @@
 #include "planner/core/model/fields_value.h"
 #include "planner/core/model/model_parser.h"
 #include "planner/core/model/sites.h"
+#include "planner/core/model/write_budget.h"
 #include "proto/base/order.h"
 #include "proto/base/sorted.h"
 #include "proto/json_write.h"
@@ -77,6 +78,7 @@ static const struct field limit_fields[] = {
     {"moves_per_hour", FIELD_FLOOR, offsetof(struct model_limits, moves_per_hour), NULL},
     {"min_gain", FIELD_MILLI, offsetof(struct model_limits, min_gain), NULL},
     {"min_up_seconds", FIELD_CEIL, offsetof(struct model_limits, min_up_seconds), NULL},
+    {"write_budget_gib", FIELD_FLOOR, offsetof(struct model_limits, write_budget_gib), NULL},
     {0},
 };
 
@@ -503,7 +505,8 @@ int model_parse_shared(const struct model_source *source, struct model_shared *s
                                       .inflow_per_host = 1,
                                       .outflow_per_host = 2,
                                       .moves_per_hour = QUANTITY_UNKNOWN,
-                                      .min_up_seconds = MODEL_MIN_UP_SECONDS};
+                                      .min_up_seconds = MODEL_MIN_UP_SECONDS,
+                                      .write_budget_gib = WRITE_BUDGET_DEFAULT_GIB};
     int rc = parse_into(m, source, shared, err != NULL ? err : &local);
     if (rc < 0)
         return rc;

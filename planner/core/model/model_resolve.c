@@ -469,7 +469,7 @@ static void warn_of_similar_domains(struct parser *p)
 /* The planner and the policies compare the values of the tag "standby" in lower case. */
 static void normalise_standby_tag(struct model_tags *tags)
 {
-    static const char *const values[] = {"never", "keep"};
+    static const char *const values[] = {"never", "keep", "prefer"};
     for (int i = 0; i < tags->n; i++)
         for (size_t k = 0; k < ARRAY_SIZE(values) && text_is(tags->items[i].key, "standby"); k++)
             if (strcasecmp(tags->items[i].value, values[k]) == 0)

@@ -15,12 +15,13 @@
 
 static int check_standby(const char *key, const char *value, struct err *err)
 {
-    if (strcmp(value, "never") == 0 || strcmp(value, "keep") == 0)
+    if (strcmp(value, "never") == 0 || strcmp(value, "keep") == 0 || strcmp(value, "prefer") == 0)
         return 0;
-    return err_set(err, ERR_INVALID,
-                   "the tag %s=%.40s would have no effect; use standby=never to keep the host "
-                   "awake, or standby=keep to leave it in standby",
-                   key, value);
+    return err_set(
+        err, ERR_INVALID,
+        "the tag %s=%.40s would have no effect; use standby=never to keep the host "
+        "awake, standby=prefer to let it sleep first, or standby=keep to leave it in standby",
+        key, value);
 }
 
 static int check_voter(const char *key, const char *value, struct err *err)

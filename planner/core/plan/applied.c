@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "planner/core/constraints/disk_writes.h"
 #include "planner/core/constraints/fit_files.h"
 #include "proto/base/util.h"
 
@@ -87,6 +88,7 @@ static void move(struct model *m, int v, int to)
     add_pages(b, vm, -fit_hugepages(vm));
     if (fit_has_local_disk(vm, a))
         take_disk(m, b, vm);
+    b->written_mib = sat_add(MAX(b->written_mib, (int64_t)0), disk_writes_get_mib(m, v, to));
     take_nodes(b, vm);
     vm->host = to;
 }

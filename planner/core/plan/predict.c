@@ -232,11 +232,14 @@ static void add_storage(const struct model_vm *vm, const struct model_host *to, 
     for (int i = 0; i < vm->n_files && vm->local_disk_mib <= 0; i++)
         mib = sat_add(mib, vm->files[i].mib);
     int64_t read_mib = 0, unchanged_mib = 0;
-    for (int i = 0; i < vm->n_files; i++) {
-        if (!kept_copies_apply(&vm->files[i], how))
+    struct model_file whole;
+    int n_files;
+    const struct model_file *files = kept_copies_list_files(vm, &whole, &n_files);
+    for (int i = 0; i < n_files; i++) {
+        if (!kept_copies_apply(&files[i], how))
             continue;
-        read_mib = sat_add(read_mib, vm->files[i].mib);
-        unchanged_mib = sat_add(unchanged_mib, kept_copies_file_mib(&vm->files[i], to));
+        read_mib = sat_add(read_mib, files[i].mib);
+        unchanged_mib = sat_add(unchanged_mib, kept_copies_file_mib(&files[i], to));
     }
     mib -= MIN(unchanged_mib, mib);
     ret->mib = sat_add(ret->mib, mib);

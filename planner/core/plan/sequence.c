@@ -249,6 +249,8 @@ static void explain_left_out(struct worker *w, int b)
                    "%s cannot move, because a concurrency limit is set to 0 migrations", name);
     else if (!step_in_time(&w->step, b, to))
         refuse_deadline(w, vm, to, &why);
+    else if (step_check_writes(&w->step, b, to, NULL) != FIT_OK)
+        step_check_writes(&w->step, b, to, &why);
     else if (c == FIT_OK && w->l->m->vms[vm].numa_nodes > 0)
         fit_refuse(&why, FIT_NUMA,
                    "the NUMA nodes of %s cannot hold %s together with the other incoming VMs", host,

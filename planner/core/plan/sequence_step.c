@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "planner/core/constraints/copy_rule.h"
+#include "planner/core/constraints/disk_writes.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/plan/predict.h"
@@ -160,6 +161,25 @@ static bool nodes_have_room(const struct step *t, int b, int to)
             fits = applied_take_nodes(&l->m->vms[vm], h, left);
     }
     return fits;
+}
+
+enum fit_code step_check_writes(const struct step *t, int b, int to, struct fit_refusal *ret)
+{
+    const struct lower *l = t->l;
+    if (l->n_disk_kinds == 0 || !disk_writes_are_limited(l->p))
+        return FIT_OK;
+    int64_t mib = 0;
+    for (int i = 0; i < block_size(l, b); i++)
+        mib = sat_add(mib, disk_writes_get_mib(l->m, block_members(l, b)[i], to));
+    if (mib == 0)
+        return FIT_OK;
+    for (int vm = 0; vm < l->in.n_vms; vm++)
+        if (t->s->at[vm] == to && l->in.initial[vm] != to)
+            mib = sat_add(mib, disk_writes_get_mib(l->m, vm, to));
+    for (size_t i = 0; i < t->n_moves; i++)
+        if (t->moves[i].to == to)
+            mib = sat_add(mib, disk_writes_get_mib(l->m, t->moves[i].vm, to));
+    return disk_writes_check(l->m, to, mib, ret);
 }
 
 /* ---- rules ---- */
@@ -352,7 +372,7 @@ bool step_can_go(struct step *t, int b, int to)
     if (touches_alone(t, b, from, to) && t->total > 0)
         return false;
     return sets_free(t, b, to) && rules_after(t, b, to) && nodes_have_room(t, b, to) &&
-           all_in_time(t, b, to);
+           all_in_time(t, b, to) && step_check_writes(t, b, to, NULL) == FIT_OK;
 }
 
 bool step_can_go_tied(struct step *t, int b, int to)
@@ -363,7 +383,8 @@ bool step_can_go_tied(struct step *t, int b, int to)
             return false;
     return within_limits(t, from, to) && has_room(t, b, to) &&
            state_broken_during(t->s, block_members(t->l, b), block_size(t->l, b), to) < 0 &&
-           nodes_have_room(t, b, to) && all_in_time(t, b, to);
+           nodes_have_room(t, b, to) && all_in_time(t, b, to) &&
+           step_check_writes(t, b, to, NULL) == FIT_OK;
 }
 
 static void touch_host(struct step *t, int h)

@@ -67,4 +67,7 @@ static inline const int *block_members(const struct lower *l, int b)
     return &l->block_vms[l->block_first[b]];
 }
 
+/* Checks the host's write budget for the block and for all VMs that arrive up to this step. */
+enum fit_code step_check_writes(const struct step *t, int b, int to, struct fit_refusal *ret);
+
 #endif

@@ -1,5 +1,6 @@
 #include "planner/worker/evaluate/power_wishes.h"
 
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/standby_bound.h"
 #include "planner/core/wake.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
@@ -8,17 +9,28 @@
 
 /* ---- collecting ---- */
 
+static bool has_other_spare_voter(const struct model *m, int host)
+{
+    for (int h = 0; h < m->n_hosts; h++)
+        if (h != host && m->hosts[h].voter == TRI_YES && !host_vote_keeps_it_up(&m->hosts[h]))
+            return true;
+    return false;
+}
+
 static const char *explain_no_standby(const struct evaluation *e, int host)
 {
     static const char *const causes[STANDBY_OBSTACLES] = {
         [STANDBY_OUT_OF_SERVICE] = "it is not in service",
         [STANDBY_VOTER] = "it is a voter",
         [STANDBY_NOT_ALLOWED] = "its settings or duties forbid that; see skein power status",
-        [STANDBY_UNTESTED] = "it has not passed a wake test",
+        [STANDBY_UNTESTED] = "it has not passed a wake test; run skein host drill for it",
     };
-    const char *cause = causes[standby_find_cause(e->model, &e->model->hosts[host])];
+    enum standby_obstacle obstacle = standby_find_cause(e->model, &e->model->hosts[host]);
+    if (obstacle == STANDBY_VOTER && has_other_spare_voter(e->model, host))
+        return "only one voter may sleep, and that is another one";
+    const char *cause = causes[obstacle];
     if (cause == NULL && wake_host_must_stay_up(e->model, host, e->now))
-        return "it has woken recently or twice within a day, or other work needs it";
+        return "it has woken recently, or other work needs it";
     return cause;
 }
 
@@ -74,6 +86,26 @@ static bool add_host(struct wishes *w, int host, const struct api_power *request
     return true;
 }
 
+/* The policy's hosts come first in the choice of the voter that may sleep. A voter that an earlier
+ * call has been granted stays the only one. */
+static void choose_spare_voter(struct evaluation *e, const bool *wished)
+{
+    struct model *m = e->model;
+    bool is_granted = false;
+    /* The hosts may be borrowed from the caller's model. */
+    if (FIND_BY_VALUE(m->hosts, m->n_hosts, has_standby_wish, true) == NULL)
+        m->hosts = arena_copy_array(&m->arena, m->hosts, m->n_hosts, 0, sizeof *m->hosts);
+    bool names_voter = false;
+    for (int h = 0; h < m->n_hosts; h++) {
+        m->hosts[h].has_standby_wish |= wished[h];
+        names_voter |= wished[h] && m->hosts[h].voter == TRI_YES;
+        is_granted |=
+            m->hosts[h].spare_voter && e->objective.awake != NULL && !e->objective.awake[h];
+    }
+    if (names_voter && !is_granted)
+        sleeping_reserve_mark_spare_voter(m);
+}
+
 bool power_wishes_add(void *wishes, const struct api_power *request)
 {
     struct wishes *w = wishes;
@@ -88,6 +120,8 @@ bool power_wishes_add(void *wishes, const struct api_power *request)
     bool wants_any = !request->wakes && !ARRAY_CONTAINS(request->hosts, m->n_hosts, false);
     if (wants_any && FIND_BY_VALUE(m->hosts, m->n_hosts, state, HOST_STANDBY) != NULL)
         w->has_enough_standby = true;
+    if (!request->wakes && !wants_any)
+        choose_spare_voter(w->e, request->hosts);
     for (int h = 0; h < m->n_hosts; h++) {
         if (!request->hosts[h] || m->hosts[h].state == (request->wakes ? HOST_UP : HOST_STANDBY))
             continue;

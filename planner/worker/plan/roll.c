@@ -3,13 +3,14 @@
  * The hosts of a wave share a failure domain. With those hosts out, the drain policy must find a
  * host for every VM, n_plus must hold, and the voters must keep their quorum. VMs prefer updated
  * hosts (round.h), so only the VMs of the first hosts move twice. The hosts with the fewest VMs
- * therefore go first. */
+ * therefore go first. The last host ends up empty, so it is the one that should sleep. */
 #include "planner/core/constraints/lower.h"
 #include "planner/core/constraints/side_effects.h"
 #include "planner/core/model/drain_fallback.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/quorum.h"
 #include "planner/core/round.h"
+#include "planner/core/spare_hosts.h"
 #include "planner/worker/evaluate/approval_groups.h"
 #include "planner/worker/plan/planning_priv.h"
 
@@ -156,6 +157,20 @@ static int by_vms(const void *a, const void *b, void *model)
     return more != 0 ? more : p - q;
 }
 
+static void put_spare_host_last(const struct model *m, int *hosts, size_t n)
+{
+    _cleanup_(freep) bool *waits = xcalloc((size_t)m->n_hosts + 1, sizeof *waits);
+    for (size_t i = 0; i < n; i++)
+        waits[hosts[i]] = true;
+    int spare = spare_hosts_find_best(m, waits);
+    for (size_t i = 0; i + 1 < n; i++) {
+        if (hosts[i] != spare)
+            continue;
+        hosts[i] = hosts[i + 1];
+        hosts[i + 1] = spare;
+    }
+}
+
 /* Lists the available waiting hosts and returns their number. Adds the others to `blocked`. */
 static size_t line_up(const struct model *m, const json_t *waiting, json_t *blocked, int *ret)
 {
@@ -172,6 +187,7 @@ static size_t line_up(const struct model *m, const json_t *waiting, json_t *bloc
         block_host(blocked, name, "HOST_STATE", why);
     }
     qsort_r(ret, n, sizeof *ret, by_vms, (void *)(uintptr_t)m);
+    put_spare_host_last(m, ret, n);
     return n;
 }
 

@@ -14,7 +14,6 @@ function M.up(c) return c.hosts:where{ state = "up" } end
 function M.stays_awake(host)
     if host.voter and not host.power.spare_voter then return true end
     return host.power.can_wake == false or host.power.standby_allowed == false or host.tags.standby == "never"
-        or (host.power.wakes_24h or 0) >= 2
 end
 
 function M.is_saturated(host) return (host.cpu.util or 0) >= 98 end

@@ -69,7 +69,7 @@ check "skein power enable waits for that test" prints "let voter hv3 sleep" enab
 check "the finding ends" wait_until 20 fails wake_has_failed
 rm "$SIM_FOLDER/slow"
 
-# The policy leaves a host up after two wake-ups within a day.
+check "woken hosts stay up from now on" skein config set --yes limits.min_up_s 86400 $(as admin)
 send_to_standby() { hv3_sleeps || { skein host standby hv3 $(as operator) || :; false; }; }
 check "the voter enters standby again" wait_until 120 send_to_standby
 check "a running voter fails" sim agent kill hv2

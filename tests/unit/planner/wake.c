@@ -286,12 +286,12 @@ static void woken_and_needed_hosts_stay_up(void **state _unused_)
     add_empty_hosts(&f);
     plan(&f, MODE(CONSOLIDATE));
     assert_string_equal(subjects(&f, PLAN_STANDBY),
-                        "idle long-up once used"); /* "never" takes its VM */
+                        "idle long-up once twice used"); /* "never" takes its VM */
     FLEET(shorter);
     shorter.limits = "'min_up_seconds':600";
     add_empty_hosts(&shorter);
     plan(&shorter, MODE(CONSOLIDATE));
-    assert_string_equal(subjects(&shorter, PLAN_STANDBY), "idle long-up once woken used");
+    assert_string_equal(subjects(&shorter, PLAN_STANDBY), "idle long-up once twice woken used");
 }
 
 /* Each host in use has 12 GiB free, which suffices in sum, but not for the VM with 20 GiB.
@@ -521,7 +521,7 @@ static void no_second_voter_sleeps(void **state _unused_)
     assert_string_equal(finding(&f), "b is a voter, and voter c is not running");
 }
 
-static void power_saving_copies_a_disk_once(void **state _unused_)
+static void power_saving_copies_disks_with_consent(void **state _unused_)
 {
     static const struct {
         enum storage_local rule;
@@ -531,8 +531,7 @@ static void power_saving_copies_a_disk_once(void **state _unused_)
         {STORAGE_LOCAL_DRAIN, true, "", ""},
         {STORAGE_LOCAL_POWER, false, "", ""},
         {STORAGE_LOCAL_POWER, true, "", "b"},
-        {STORAGE_LOCAL_POWER, true, ",'last_move':'2026-11-21T12:00:00Z'", ""},
-        {STORAGE_LOCAL_POWER, true, ",'last_move':'2026-11-14T12:00:00Z'", "b"},
+        {STORAGE_LOCAL_POWER, true, ",'last_move':'2026-11-24T12:00:00Z'", "b"},
     };
 
     static const char pool[] = ",'storage':[{'name':'p','shared':false,'free_mib':99999}]";
@@ -570,7 +569,7 @@ int main(void)
         cmocka_unit_test(a_host_in_standby_counts_only_with_the_setting_and_a_wake_path),
         cmocka_unit_test(the_reserve_wakes_when_it_no_longer_counts),
         cmocka_unit_test(no_second_voter_sleeps),
-        cmocka_unit_test(power_saving_copies_a_disk_once),
+        cmocka_unit_test(power_saving_copies_disks_with_consent),
         cmocka_unit_test(a_drain_wakes_the_thriftiest_hosts_that_it_uses),
         cmocka_unit_test(a_trial_that_ran_out_of_effort_is_reported),
         cmocka_unit_test(no_host_wakes_for_a_vm_that_fits_on_none),

@@ -90,12 +90,38 @@ static void a_placement_spares_the_voter_that_may_sleep(void **state _unused_)
     assert_false(places_on(base, true, "hv02"));
 }
 
+static bool places_by_day_on(struct model_base *base, json_t *tags, const char *host)
+{
+    _cleanup_json_ json_t *request =
+        json_pack("{s:i, s:i, s:o*}", "vcpus", 1, "memory_mib", 1000, "tags", tags);
+    _cleanup_json_ json_t *terms = json_pack("{s:[s]}", "waking_policies", "night");
+    _cleanup_(place_job_done) struct place_job job = {0};
+    struct err err;
+    assert_ok(place_job_init(base, request, NULL, &job, &err), &err);
+    _cleanup_json_ json_t *answer = place_run(&job, &(struct place_policies){.terms = terms});
+    assert_non_null(text_at(answer, "host"));
+    return json_path_equals(answer, "host", host);
+}
+
+static void by_day_only_a_vm_that_need_not_be_copied_goes_to_the_spare_host(void **state _unused_)
+{
+    _cleanup_(model_base_freep) struct model_base *shared =
+        make_fleet(3, 2, SLEEPING_RESERVE_VALUE);
+    _cleanup_(model_base_freep) struct model_base *local = make_fleet(3, 2, SLEEPING_RESERVE_VALUE);
+    model_base_model(local)->vms[0].local_disk_mib = 1024;
+    assert_true(places_by_day_on(shared, NULL, "hv02"));
+    assert_false(places_by_day_on(local, NULL, "hv02"));
+    assert_true(places_by_day_on(
+        local, json_pack("{s:s, s:s}", "power_policy", "office_hours", "hours", "08-18"), "hv02"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_vote_is_the_cause_only_if_no_voter_could_sleep),
         cmocka_unit_test(a_placement_spares_an_emptied_host_in_a_large_cluster),
         cmocka_unit_test(a_placement_spares_the_voter_that_may_sleep),
+        cmocka_unit_test(by_day_only_a_vm_that_need_not_be_copied_goes_to_the_spare_host),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -77,6 +77,20 @@ static void only_the_first_hosts_vms_move_twice(void **state _unused_)
     }
 }
 
+static void the_host_that_should_sleep_goes_last(void **state _unused_)
+{
+    for (size_t spare = 0; spare < 3; spare++) {
+        _cleanup_json_ json_t *s = fleet(3, 8);
+        json_object_set_new(s, "limits", json_pack("{s:s}", "reserve", "standby"));
+        set(s, "hosts", spare, "power",
+            json_pack("{s:b, s:b}", "can_wake", true, "standby_allowed", true));
+        _cleanup_json_ json_t *f = forecast(s, 1, 0);
+        _cleanup_json_ json_t *expected = json_pack("[o]", json_sprintf("hv%zu", spare));
+        const json_t *last = json_array_get(json_object_get(f, "waves"), 2);
+        assert_true(json_equal(json_object_get(last, "hosts"), expected));
+    }
+}
+
 static void a_vm_that_cannot_move_keeps_its_host_alone_back(void **state _unused_)
 {
     _cleanup_json_ json_t *s = fleet(4, 8);
@@ -169,6 +183,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_first_hosts_vms_move_twice),
+        cmocka_unit_test(the_host_that_should_sleep_goes_last),
         cmocka_unit_test(a_vm_that_cannot_move_keeps_its_host_alone_back),
         cmocka_unit_test(a_guest_leaves_a_nat_network_only_if_that_is_allowed),
         cmocka_unit_test(no_turn_takes_the_reserve),

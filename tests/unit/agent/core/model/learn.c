@@ -1,6 +1,7 @@
 /* What past moves teach: VMs by the mean of their newest moves, links by the fastest. */
 #include "tests/lib/test.h"
 
+#include "agent/core/model/fleet_writes.h"
 #include "agent/core/model/learn.h"
 #include "agent/core/state/state.h"
 #include "tests/lib/plans.h"
@@ -13,9 +14,11 @@ struct fixture {
     uint64_t index, seed;
     msec now;
     int nonce;
-    int zstd_level, concurrent; /* of the next moves */
-    uint64_t setup_ms;          /* as the source reports it for the next moves */
-    bool is_unlimited;          /* the next moves have no bandwidth limit */
+    int zstd_level, concurrent;     /* of the next moves */
+    uint64_t setup_ms;              /* as the source reports it for the next moves */
+    bool is_unlimited;              /* the next moves have no bandwidth limit */
+    bool copies_disks, saves_power; /* the next plans */
+    uint64_t saved_mib;             /* of the next moves */
 };
 
 static void apply(struct fixture *f, Skein__Entry *e)
@@ -40,6 +43,11 @@ static const struct plan *start(struct fixture *f, const struct test_move *moves
     if (f->is_unlimited)
         json_object_del(json_object_get(json_array_get(actions, 0), "parameters"),
                         "bandwidth_mib_s");
+    if (f->copies_disks)
+        json_object_set_new(json_object_get(json_array_get(actions, 0), "parameters"),
+                            "copy_storage", json_string("all"));
+    if (f->saves_power)
+        json_object_set_new(doc, "saves_power", json_true());
     _cleanup_(freep) char *body = json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS);
     apply(f, test_put(f->now, body, strlen(body), NULL, NULL));
     const struct plan *p = (state_plans(f->st, &plans), plans[state_plans(f->st, &plans) - 1]);
@@ -65,6 +73,7 @@ static void succeed(struct fixture *f, const struct plan *p, const char *action,
     r->downtime_ms = (uint32_t)(ms / 100);
     r->transferred_mib = mib;
     CODEC_SET(r, setup_ms, f->setup_ms);
+    CODEC_SET(r, saved_mib, f->saved_mib);
     apply(f, e);
 }
 
@@ -243,9 +252,38 @@ static void a_limited_move_does_not_erase_what_a_drain_measured(void **state _un
     state_free(f.st);
 }
 
+/* Returns the unpaid charge of hv2 at this time. VM 1 has 500 GiB of local disks. */
+static int64_t get_charge_gib(const struct fixture *f, msec wall)
+{
+    char uuid[UUID_SIZE];
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_model_new();
+    fleet_put_vm(fleet, test_uuid(1, uuid))->local_disk_mib = (int64_t)500 * 1024;
+    const struct model_host *host = fleet_put_host(fleet, "hv2");
+    fleet_add_writes(fleet, f->st, &(struct moment){.wall = wall});
+    return MAX(host->written_mib, (int64_t)0) / 1024;
+}
+
+static void only_power_saving_is_charged_for_what_it_writes(void **state _unused_)
+{
+    const msec day = (msec)24 * 60 * MINUTE;
+    struct fixture f = {.st = state_new(&conf), .now = NOW, .copies_disks = true};
+    moved(&f, 1, "hv3", "hv2", 1000, 1);
+    assert_int_equal(get_charge_gib(&f, f.now), 0);
+    f.saves_power = true;
+    moved(&f, 1, "hv3", "hv2", 1000, 1);
+    f.saved_mib = (uint64_t)480 * 1024;
+    moved(&f, 1, "hv2", "hv3", 1000, 1);
+    moved(&f, 1, "hv3", "hv2", 1000, 1);
+    assert_int_equal(get_charge_gib(&f, f.now), 520);
+    assert_int_equal(get_charge_gib(&f, f.now + day), 320);
+    assert_int_equal(get_charge_gib(&f, f.now + 3 * day), 0);
+    state_free(f.st);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_power_saving_is_charged_for_what_it_writes),
         cmocka_unit_test(what_was_measured_is_learnt),
         cmocka_unit_test(what_moves_take_besides_copying_is_told_apart),
         cmocka_unit_test(a_rolling_step_counts_only_the_time_of_its_copies),
