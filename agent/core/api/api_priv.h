@@ -111,6 +111,9 @@ api_show api_show_hosts, api_show_vms, api_show_snapshot, api_show_plans, api_sh
     api_show_plan_report, api_show_report, api_show_policy, api_show_timeline;
 /* Like api_show, for a response that ignores the request and cannot fail. */
 typedef json_t *api_get(const struct api_context *c);
+/* Returns a new list of what keeps hosts awake or in standby. */
+json_t *api_list_host_holds(const struct api_context *c);
+
 api_get api_show_maintenance, api_show_orders, api_show_freezes, api_show_holds,
     api_show_exceptions, api_show_policies, api_show_rules, api_show_tokens, api_show_roll,
     api_show_leftovers;

@@ -149,7 +149,8 @@ json_t *api_show_holds(const struct api_context *c)
     _cleanup_json_ json_t *vms = snapshot_vms(c->view, c->state, &c->step->now, NULL);
     Skein__Hold *const *holds;
     size_t n = admin_holds(state_admin(c->state), &holds);
-    return json_pack("{s:o, s:o}", "holds", holds_json(c, holds, n), "all", api_list_holds(c, vms));
+    return json_pack("{s:o, s:o, s:o}", "holds", holds_json(c, holds, n), "all",
+                     api_list_holds(c, vms), "hosts", api_list_host_holds(c));
 }
 
 json_t *api_show_exceptions(const struct api_context *c)

@@ -6,6 +6,7 @@
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/power_log.h"
 #include "agent/core/planning/power_pause.h"
+#include "agent/core/planning/regular_wake.h"
 #include "agent/core/planning/sleeping_voter.h"
 #include "agent/core/planning/voter_safety.h"
 #include "agent/core/state/automation.h"
@@ -323,6 +324,9 @@ static json_t *request_for_routine(const struct round *r)
 {
     struct err pause;
     bool is_paused = power_pause_check(r->state, r->s->now.wall, &pause) < 0;
+    struct power_night night = {0};
+    if (r->n_candidates > 0)
+        night = regular_wake_find_night(r->needs->planning);
     size_t n_waking = 0;
     for (size_t i = 0; i < r->log.n_entries; i++)
         n_waking += r->log.entries[i].progress != WAKE_NONE;
@@ -339,8 +343,7 @@ static json_t *request_for_routine(const struct round *r)
         /* A woken host would add heat to a room without cooling. */
         if (is_paused && !voter_safety_is_in_hot_air(view_find(r->view, c->power->host)))
             return request_named_host(c, json_string(pause.msg));
-        if (sat_sub(r->s->now.wall, (msec)c->power->since_ms) >=
-            power_log_get_longest_standby(r->s, c->power))
+        if (regular_wake_is_due(r->s, c->power, &night))
             return request_named_host(
                 c, json_sprintf("regular wake-up of %s for certificates, updates and a wake test",
                                 c->power->host));

@@ -20,10 +20,6 @@
 #define STANDBY_BACK_OFF_MS HOUR_MS
 #define DOUBLINGS_MAX 4u
 
-/* A woken host stays up for an hour, so it returns to standby at the same time of the night. */
-#define LONGEST_STANDBY_MS (7 * DAY_MS - HOUR_MS)
-#define LONGEST_STANDBY_WITH_OLD_TRUST_MS (DAY_MS - HOUR_MS)
-
 /* ---- a wake-up in progress ---- */
 
 msec power_log_get_wake_time(const struct state *state, const char *host)
@@ -137,18 +133,27 @@ void power_log_done(struct power_log *log)
     free(log->entries);
 }
 
-static bool backs_off(const struct power_failures *failures, const struct step *s, msec first)
+static msec get_retry_time(const struct power_failures *failures, const struct step *s, msec first)
 {
     if (failures->count == 0)
-        return false;
+        return INT64_MIN;
     msec failed_at = hv_clock_at(&s->now.clock, (msec)failures->last->ended_at_ms);
-    return sat_sub(moment_world(&s->now), failed_at) <
-           (first << MIN(failures->count - 1, DOUBLINGS_MAX));
+    return sat_add(failed_at, first << MIN(failures->count - 1, DOUBLINGS_MAX));
+}
+
+msec power_log_get_wake_retry_time(const struct power_log_entry *entry, const struct step *s)
+{
+    return get_retry_time(&entry->wakes, s, WAKE_BACK_OFF_MS);
+}
+
+msec power_log_get_standby_retry_time(const struct power_log_entry *entry, const struct step *s)
+{
+    return get_retry_time(&entry->standbys, s, STANDBY_BACK_OFF_MS);
 }
 
 bool power_log_wake_backs_off(const struct power_log_entry *entry, const struct step *s)
 {
-    return backs_off(&entry->wakes, s, WAKE_BACK_OFF_MS);
+    return moment_world(&s->now) < power_log_get_wake_retry_time(entry, s);
 }
 
 bool power_log_avoids_wake(const struct power_log_entry *entry, const struct step *s)
@@ -159,23 +164,5 @@ bool power_log_avoids_wake(const struct power_log_entry *entry, const struct ste
 
 bool power_log_avoids_standby(const struct power_log_entry *entry, const struct step *s)
 {
-    return backs_off(&entry->standbys, s, STANDBY_BACK_OFF_MS);
-}
-
-msec power_log_get_longest_standby(const struct step *s, const Skein__HostPower *power)
-{
-    msec longest = LONGEST_STANDBY_MS;
-    if (power->detail == NULL)
-        return longest;
-    /* A new roster, revocation list or root CA reaches only running hosts. */
-    if (power->detail->summary->has_trust && power->detail->summary->trust < s->conf->trust_number)
-        longest = LONGEST_STANDBY_WITH_OLD_TRUST_MS;
-    /* A certificate is renewed in the last third of its life. Halving the remaining time at each
-     * standby therefore reaches that period, whatever the lifetime is. */
-    const Skein__HostCapability *capability = power->detail->capability;
-    if (capability != NULL && capability->has_certificate_expires_ms) {
-        msec remaining = sat_sub((msec)capability->certificate_expires_ms, (msec)power->since_ms);
-        longest = MIN(longest, MAX(remaining / 2, HOUR_MS));
-    }
-    return longest;
+    return moment_world(&s->now) < power_log_get_standby_retry_time(entry, s);
 }

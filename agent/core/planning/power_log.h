@@ -37,6 +37,9 @@ void power_log_done(struct power_log *log);
 /* Returns an empty entry for a host without power actions. */
 const struct power_log_entry *power_log_get(const struct power_log *log, const char *host);
 
+/* These return when the back-off after a failure ends, in the world's time. */
+msec power_log_get_wake_retry_time(const struct power_log_entry *entry, const struct step *s);
+msec power_log_get_standby_retry_time(const struct power_log_entry *entry, const struct step *s);
 /* Returns true while the host's last failed wake-up is too recent to repeat. */
 bool power_log_wake_backs_off(const struct power_log_entry *entry, const struct step *s);
 /* Returns true while policies must not use the host, because its wake-up has failed or is late. */
@@ -50,8 +53,5 @@ msec power_log_get_wake_time(const struct state *state, const char *host);
 msec power_log_get_wake_timeout(const struct state *state, const char *host);
 enum wake_progress power_log_get_progress(const struct step *s, const struct state *state,
                                           const struct plan *p, const struct plan_item *wake);
-
-/* Returns how long a host may stay in standby before its regular wake-up. */
-msec power_log_get_longest_standby(const struct step *s, const Skein__HostPower *power);
 
 #endif

@@ -18,6 +18,13 @@ static const struct table_column columns[] = {
     {"REASON", .path = "reason", .absent = "", .wrap = true},
 };
 
+static const struct table_column host_columns[] = {
+    {"HOST", .path = "host", .absent = "?"},
+    {"SOURCE", .path = "source", .absent = "?"},
+    {"UNTIL", .path = "until"},
+    {"REASON", .path = "reason", .absent = "", .wrap = true},
+};
+
 json_t *vm_holds_filter_by_uuid(const json_t *response, const char *uuid)
 {
     json_t *rows = json_array();
@@ -36,6 +43,11 @@ static void print_footer(const json_t *response)
 {
     if (json_array_size(json_at(response, "all")) == 0)
         puts("no VM is held");
+    if (json_array_size(json_at(response, "hosts")) == 0)
+        return;
+    putchar('\n');
+    table_print_all(stdout, host_columns, ARRAY_SIZE(host_columns), json_at(response, "hosts"),
+                    false);
 }
 
 CLI_PLAIN_COMMAND(
@@ -47,7 +59,13 @@ CLI_PLAIN_COMMAND(
     "  metadata   The VM's libvirt metadata has hold_until\n"
     "  cooldown   A policy waits after the VM's last migration; the longest wait is shown\n"
     "  failure    Policies wait after a failed migration\n"
-    "  backup     A backup or a local hold on the VM's host, which no plan overrides\n",
+    "  backup     A backup or a local hold on the VM's host, which no plan overrides\n\n"
+    "A second table lists what keeps a host awake or in standby:\n"
+    "  wake-up    The host has woken within limits.min_up_s\n"
+    "  work       A plan, a placement or a rolling update needs the host\n"
+    "  user       The host has the tag standby=never or standby=keep\n"
+    "  failure    Policies wait after a failed standby or wake-up\n"
+    "  budget     Power saving would exceed power.write_budget_gib\n",
     EXAMPLES("  skein vm holds\n"))
 {
     return listing_print_all(

@@ -86,6 +86,9 @@ check "hv7 was woken and updated" roll '.state == "done"'
 evaluated_after() { skein policy show consolidation -o json | jq -e --arg at "$1" '.run.at > $at and (.run.outcome | test("plan") | not)'; }
 check "the policy is evaluated again" wait_until 60 evaluated_after "$(date -u +%FT%T.999Z)"
 check "the policy has left the woken hosts up" plans '[.[] | select(.policy == "consolidation") | .reason] == ["a placement needs hv6"]'
+has_hold() { skein vm holds -o json | jq -e --arg host "$1" 'any(.hosts[]; .host == $host and .source == "wake-up" and .until != null)'; }
+check "the holds list a woken host" has_hold hv7
+check "also in the table" prints "has woken recently" skein vm holds
 
 snapshot_of_the_wake_up() {
     local plan digest socket=$SIM_FOLDER/clusters/${SKEIN_SIM:-test}/hosts/hv1/agent.sock
