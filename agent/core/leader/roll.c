@@ -308,7 +308,10 @@ static void be_stuck(const struct rolling *v, const json_t *blocked, const char 
     json_unpack(json_unconst(blocked), "{s:s, s:s}", "host", &host, "code", &code);
     _cleanup_(freep) char *why = xasprintf("%s%s%s%s: %s", vm != NULL ? "VM " : "", or_empty(vm),
                                            vm != NULL ? ": " : "", code, or_empty(message));
-    snprintf(r->waits, sizeof r->waits, "%.64s cannot be emptied: %.300s", host, why);
+    if (text_is(code, "HOST_STATE") && planning_host_is_in_standby(v->s, v->view, v->state, host))
+        snprintf(r->waits, sizeof r->waits, "%.64s has to wake first", host);
+    else
+        snprintf(r->waits, sizeof r->waits, "%.64s cannot be emptied: %.300s", host, why);
     r->wave_at = v->s->now.mono + WAVE_AGAIN_MS;
     if (r->stuck_since == 0)
         r->stuck_since = v->s->now.mono;

@@ -73,8 +73,11 @@ static bool describe_host(const struct leader *d, const struct progress_context 
         progress_of_plan(c, wake, ret);
         return true;
     }
-    if (describe_absence(c, h->host, ret))
+    if (describe_absence(c, h->host, ret)) {
+        if (is_asleep) /* the update wakes the host, and stops if that fails */
+            ret->remedy = "";
         return true;
+    }
     if (h->stage == ROLL_STAGE(WAITS))
         return false;
     progress_set(ret, PROGRESS_UNCONFIRMED, h->host, "%s is checking whether it needs the update",
