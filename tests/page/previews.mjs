@@ -160,6 +160,31 @@ await run({
     await page.fill('[name=tags]', 'tier=glod')
     say(/no VM has the tag tier=glod/.test(await decline(button('Enable high availability'))), 'a selector without a match is a warning')
   },
+  async bulk() {
+    const hostOf = (name) => api('/v1/vms').vms.find((vm) => vm.name === name).host
+    const before = ['db2', 'web2'].map(hostOf)
+    await go(page, '#/vms')
+    await button('Clear').click()
+    await page.fill('#search', '')
+    for (const name of ['db2', 'web2']) await page.getByLabel(`Select ${name}`).check()
+    await page.selectOption('.selection select[name=action]', 'move')
+    const signed = signatures
+    await button('Apply').click()
+    await shows(page, '#impact', /the plan migrates (db2, web2|web2, db2)/)
+    say(signatures === signed + 1, 'one signature requests one plan for two VMs')
+    say(api('/v1/reservations').reservations.every((one) => one.plan), 'and only that plan reserves capacity')
+    colleague('plan', 'approve', '--yes', '--wait', api('/v1/plans').plans[0].id)
+    say(hostOf('db2') !== before[0] && hostOf('web2') !== before[1], 'both VMs have left their hosts')
+  },
+  async month() {
+    await go(page, '#/history')
+    await page.click('text=Monthly report')
+    await shows(page, 'main', /Monthly report.*Summary.*Migrations and commands.*web1/s)
+    await looks(page, 'monthly report')
+    await page.selectOption('[name=month]', { index: 2 })
+    await shows(page, 'main', /Nothing was recorded in this period.*There are no records/s)
+    say(true, 'an earlier month has none of this month’s records')
+  },
   async saving() {
     await go(page, '#/work')
     await act(button('Pause power saving'))

@@ -17,6 +17,9 @@ export const startCommand = (vm, to) => ({ type: 'migrate', vm: vm.name, uuid: v
 /** @param {Pick<Vm, 'uuid'>} vm */
 export const whyPath = (vm) => `/v1/vms/${encodeURIComponent(vm.uuid)}/why`
 
+/** @param {{ms?: number, mib?: number}[]} moves of a preview */
+const lifetimeForMoves = (moves) => lifetimeForWork(0, moves.reduce((sum, move) => sum + (move.ms ?? 0), 0), moves)
+
 /**
  * Returns the command that migrates a VM, and the lifetime of its signature. It names the VMs that a must rule takes along.
  * @param {Vm} vm @param {string} to @param {object | null} given the parameters from the VM's whyPath() @returns {Promise<[Record<string, unknown>, number]>}
@@ -27,23 +30,60 @@ export async function moveCommand(vm, to, given) {
   /** @type {{moves?: {uuid: string, ms?: number, mib?: number}[]}} */
   const { moves = [] } = await call('/v1/previews', { kind: 'moves', moves: [{ vm: vm.uuid, to }], parameters }).catch(() => ({})) // if the preview fails, the real request reports the refusal
   const others = moves.map((move) => move.uuid).filter((uuid) => uuid !== vm.uuid)
-  const forecast = moves.reduce((sum, move) => sum + (move.ms ?? 0), 0)
-  return [others.length > 0 ? { ...command, with: others } : command, lifetimeForWork(0, forecast, moves)]
+  return [others.length > 0 ? { ...command, with: others } : command, lifetimeForMoves(moves)]
 }
 
-/** The reservation makes the planner choose other hosts for the next VMs. @param {View} view @param {Vm} vm */
-export async function moveToBestHost(view, vm) {
-  const { parameters = null } = vm.local_disk_mib && !isShutOff(vm) ? await call(whyPath(vm)) : {}
-  const placed = await call('/v1/placements', { vm: vm.uuid, reserve_seconds: RESERVE_SECONDS, copy_storage: parameters !== null })
+/** The reservation makes the planner choose other hosts for the next VMs. @param {Vm} vm @param {boolean} copies its local disks */
+async function reserveBestHost(vm, copies) {
+  const placed = await call('/v1/placements', { vm: vm.uuid, reserve_seconds: RESERVE_SECONDS, copy_storage: copies })
   if (placed.plan) throw new Error(`Plan ${placed.plan} has already chosen a host for this VM.`)
   if (placed.host === null) throw new Error(sentence(placed.message))
+  return placed
+}
+
+/** After a failure, the reservation expires. @param {{reservation?: string, renewed?: boolean}} placed */
+const releaseHost = ({ reservation, renewed }) => reservation && !renewed && call('/v1/reservations/release', { reservation }).catch(() => {})
+
+/** @param {View} view @param {Vm} vm */
+export async function moveToBestHost(view, vm) {
+  const { parameters = null } = vm.local_disk_mib && !isShutOff(vm) ? await call(whyPath(vm)) : {}
+  const placed = await reserveBestHost(vm, parameters !== null)
   try {
     if (isShutOff(vm)) await submit(view, '/v1/migrations', startCommand(vm, placed.host))
     else await submit(view, '/v1/migrations', ...await moveCommand(vm, placed.host, parameters))
   } catch (error) {
-    if (placed.reservation && !placed.renewed) await call('/v1/reservations/release', { reservation: placed.reservation }).catch(() => {}) // it then expires
+    await releaseHost(placed)
     throw error
   }
+}
+
+/** @param {Vm[]} vms that run @returns {Promise<{uuid: string, to: string}[]>} */
+async function chooseHosts(vms) {
+  const moves = []
+  const placements = []
+  try {
+    for (const vm of vms) {
+      const placed = await reserveBestHost(vm, Boolean(vm.local_disk_mib)).catch((error) => Promise.reject(new Error(`${vm.name}: ${error.message}`)))
+      placements.push(placed)
+      moves.push({ uuid: vm.uuid, to: placed.host })
+    }
+    return moves
+  } finally {
+    for (const placed of placements) await releaseHost(placed) // the plan must not compete with them
+  }
+}
+
+/**
+ * Returns one command that migrates all these VMs to the best hosts, and the lifetime of its signature. Returns null if the leader would
+ * leave a VM out of that plan, for example because of a hold, which only a request for that VM overrides.
+ * @param {Vm[]} vms that run @returns {Promise<[Record<string, unknown>, number] | null>}
+ */
+export async function bulkMoveCommand(vms) {
+  const moves = await chooseHosts(vms)
+  /** @type {{moves?: {uuid: string, ms?: number, mib?: number}[]}} */
+  const { moves: planned = [] } = await call('/v1/previews', { kind: 'spread', copy_storage: true, moves: moves.map(({ uuid, to }) => ({ vm: uuid, to })) })
+  if (!moves.every(({ uuid }) => planned.some((move) => move.uuid === uuid))) return null
+  return [{ type: 'spread', moves, copy_storage: true }, lifetimeForMoves(planned)]
 }
 
 /** @param {Pick<Vm, 'name' | 'uuid'>} vm @param {number | undefined} seconds */

@@ -5,7 +5,7 @@ import { h } from './dom.js'
 import { byName, count } from './format.js'
 import { choice } from './forms.js'
 import { summaryCard } from './night.js'
-import { card } from './parts.js'
+import { card, pageButton } from './parts.js'
 import { timelineCard } from './timeline.js'
 
 /** @typedef {import('./types.js').View} View @typedef {import('./types.js').Host} Host */
@@ -49,7 +49,8 @@ async function zoneParts(view, name, summary) {
   /** @param {string} zone */
   const open = (zone) => { location.hash = zone === '' ? '#/history' : `#/zone/${encodeURIComponent(zone)}` }
   return [h('div', { class: 'toolbar heading' }, h('h1', {}, name === '' ? 'History' : `History of ${name}`),
-    zones.length > 1 && choice('Zone', 'zone', zones.map((zone) => [zone, zone || 'Whole cluster']), name, open)),
+    zones.length > 1 && choice('Zone', 'zone', zones.map((zone) => [zone, zone || 'Whole cluster']), name, open),
+    name === '' && pageButton('Monthly report', 'month')),
   await chartsOf(view, { kind: 'zone', name, hosts }, summary)]
 }
 

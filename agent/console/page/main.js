@@ -11,6 +11,7 @@ import { hostPage } from './host.js'
 import { hasIncident, incidentPage } from './incident.js'
 import { followInvitation, isInvitation } from './invite.js'
 import { hasEnded, KEEPERS, withRefusals } from './measures.js'
+import { monthPage } from './month.js'
 import { actionButton, plansUnread, say } from './parts.js'
 import { placePage } from './place.js'
 import { planPage, plansPage } from './plan.js'
@@ -49,6 +50,7 @@ const pages = {
   settings: { title: 'Settings', page: settingsPage },
   host: { title: 'Host', below: 'fleet', page: hostPage },
   zone: { title: 'Zone', below: 'history', page: zonePage },
+  month: { title: 'Monthly report', below: 'history', page: monthPage },
   drain: { title: 'Drain', below: 'work', page: drainPage },
   vm: { title: 'VM', below: 'vms', page: vmPage },
   place: { title: 'Place', below: 'vms', page: placePage },

@@ -1,5 +1,5 @@
 /** The table of all VMs. Only one page of rows is drawn, so the number of VMs hardly affects its speed. */
-import { holdCommand, isShutOff, moveToBestHost } from './actions.js'
+import { bulkMoveCommand, holdCommand, isShutOff, moveToBestHost } from './actions.js'
 import { callBehind } from './api.js'
 import { h } from './dom.js'
 import { byName, count, memory, quantity } from './format.js'
@@ -95,6 +95,12 @@ async function forEach(vms, work) {
 async function moveAll(view, vms, start) {
   const wrong = vms.find((vm) => isShutOff(vm) !== start)
   if (wrong) throw new Error(`${wrong.name} is ${start ? 'not ' : ''}shut off. Remove it from the selection.`)
+  const together = !start && vms.length > 1 && vms.length <= SIGNED_MAX && await bulkMoveCommand(vms)
+  if (together) {
+    const said = await signed(view, '/v1/migrations', ...together)
+    for (const vm of vms) chosen.uuids.delete(vm.uuid)
+    return said
+  }
   const done = await forEach(vms, (vm) => moveToBestHost(view, vm))
   location.hash = '#/plans'
   return done
