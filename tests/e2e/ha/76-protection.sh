@@ -48,6 +48,7 @@ check "and the finding ends" wait_until 30 eval '! finding SKEIN_HA_SHORTFALL'
 
 sim power hv3 off
 check "skein why offers the confirmation" wait_until 60 prints "try: skein ha confirm hv3" skein why hv3
+check "also for a VM of that host" wait_until 20 prints "try: skein ha confirm hv3" skein why db
 check "hv3 is confirmed to be off" wait_until 60 admin ha confirm --yes hv3
 check "its alarm now says to repair it" wait_until 10 finding SKEIN_HOST_SILENT '(.remedy | startswith("repair hv3"))'
 check "its VMs run again" wait_until 60 ha_has 'all(.vms[]; .availability == "running" and .host != "hv3")'
