@@ -55,7 +55,7 @@ void vm_reasons_add_desired_state(const json_t *vm, json_t *answer)
     const json_t *desired = json_at(vm, "desired");
     if (json_path_is_true(desired, "awaits_host"))
         reasons_add(answer, "starts-later", NULL,
-                    "It was running when %s failed, and starts when that host is in service again.",
+                    "It has stopped without a shutdown, and starts again when %s is in service.",
                     text_of(vm, "host"));
     else if (json_path_equals(desired, "state", "running"))
         add_stop(desired, answer);

@@ -109,9 +109,9 @@ static void plan_shutdown(struct round *r)
 
 /* ---- start ---- */
 
-/* Returns true if the VM's start order allows it to start now. Always true for a protected VM,
- * because HA recovery applies the start order itself. */
-static bool may_start(const struct round *r, const Skein__VmRecord *vm)
+/* Does the VM's start order allow it to start now? That is unknown until its host has reported.
+ * Always yes for a protected VM, because HA recovery applies the start order itself. */
+static enum tri may_start(const struct round *r, const Skein__VmRecord *vm)
 {
     const struct start_order_context c = {r->d->planning->start_order, r->s, r->view, r->state,
                                           state_vm_starts_with_cluster};
@@ -119,8 +119,10 @@ static bool may_start(const struct round *r, const Skein__VmRecord *vm)
     struct err why;
     enum tri is_defined = find_vm(r, vm, &detail);
     if (vm->protect || is_defined == TRI_NO)
-        return true;
-    return is_defined == TRI_YES && start_order_check_dependencies_ready(&c, vm, detail, &why) == 0;
+        return TRI_YES;
+    if (is_defined == TRI_UNKNOWN)
+        return TRI_UNKNOWN;
+    return start_order_check_dependencies_ready(&c, vm, detail, &why) == 0 ? TRI_YES : TRI_NO;
 }
 
 static enum start_host judge_host(const struct round *r, const Skein__VmRecord *vm)
@@ -202,8 +204,11 @@ static void plan_start(struct round *r)
         }
         bool may_stop = may_still_stop(r, vm);
         if (vm->n_holders == 0 && desired_get_turn(vm) != CLUSTER_TURN(START)) {
-            if (may_start(r, vm))
+            enum tri is_due = may_start(r, vm);
+            if (is_due == TRI_YES)
                 add_uuid(r->step.due, &r->step.n_due, vm);
+            else if (is_due == TRI_UNKNOWN && should_give_up(r, vm, false))
+                add_uuid(r->step.done, &r->step.n_done, vm);
         } else if ((is_known_to_run(r, vm) && !may_stop) || should_give_up(r, vm, may_stop)) {
             add_uuid(r->step.done, &r->step.n_done, vm);
         }
