@@ -391,12 +391,12 @@ static void explain_active(const struct subject *s)
     bool is_stopped = add_freeze_and_pause(s);
     if (can_move && may_copy && !is_held && !is_stopped)
         add_policies(s);
-    const char *copy = json_is_object(json_at(s->answer, "parameters")) ? "--copy-storage " : "";
     _cleanup_(buf_done) struct buf command = {0};
-    buf_addf(&command, "skein migrate %s", copy);
-    shell_append_quoted_printf(&command, "%s", s->argument);
+    shell_append_quoted_printf(&command, "skein migrate %s", s->argument);
     if (s->to != NULL)
         shell_append_quoted_printf(&command, " %s", s->to);
+    if (json_is_object(json_at(s->answer, "parameters")))
+        buf_adds(&command, " --copy-storage");
     reasons_suggest(s->answer, command.data);
 }
 
