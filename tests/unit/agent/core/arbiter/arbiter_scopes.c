@@ -230,8 +230,11 @@ static void omitting_claimed_vms_evades_no_approval_rule(void **state _unused_)
         _cleanup_(freep) char *text =
             xasprintf("[{\"name\": \"large\", \"min_actions\": %d, \"canary\": 1}]", min_actions);
         WITH_RULES(text);
-        bool depends_on_claims = min_actions == 5 || min_actions == 6;
-        assert_int_equal(count_proposed(&w, "alpha", WORK_THERMAL), depends_on_claims ? 0 : 4);
+        assert_int_equal(count_proposed(&w, "alpha", WORK_THERMAL), 4);
+        const struct plan *p = newest(&w); /* two more VMs are claimed */
+        const struct gate_facts facts = {.rules = p->put->gates, .n_rules = p->put->n_gates};
+        assert_int_equal(gate_rule_concerns(state_gates(leaders_state(&w))->rules, p->body, &facts),
+                         min_actions <= 6);
     }
 }
 
