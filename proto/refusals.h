@@ -262,8 +262,8 @@ enum refusal_by {
       "a network of the VM has no working uplink on the destination",                              \
       "repair the uplink, or use --accept-loss networks")                                          \
     X(LOCAL_NETWORK, OF_VM, PASSES, BY_PLANNER,                                                    \
-      "policies do not move a VM on a NAT, routed or isolated network until an admin allows it",   \
-      "add the network to the setting network.movable, or migrate the VM explicitly")              \
+      "a VM on a NAT, routed, isolated or OVN network moves only if that is explicitly allowed",   \
+      "add the network to the setting network.movable, or use --accept-loss networks")             \
     X(PORT_BUSY, OF_MOVE, PASSES, BY_ALL,                                                          \
       "the VM listens on a fixed port that is in use on the destination",                          \
       "give the VM another port, or let libvirt choose one")                                       \

@@ -31,7 +31,7 @@ static enum fit_code refuse_network(const struct model *m, const struct model_vm
                network_describe_kind(network->forward), network->name,
                network_describe_change(network->forward));
     return fit_relax(ret, FIT_LOCAL_NETWORK, "network", QUANTITY_UNKNOWN, network->name,
-                     "let Skein move such VMs (%s)",
+                     "let Skein move such VMs (%s), or use skein migrate --accept-loss networks",
                      SHELL("skein config set " NETWORK_MOVABLE_KEY " %s", names.data));
 }
 

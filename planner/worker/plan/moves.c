@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "planner/core/constraints/fit_defects.h"
+#include "planner/core/constraints/side_effects.h"
 #include "planner/core/plan/predict.h"
 #include "planner/core/wake.h"
 #include "planner/worker/plan/planning_priv.h"
@@ -262,6 +263,24 @@ static int move_live(const struct named_moves *x, json_t **ret, struct err *err)
     return 0;
 }
 
+/* Returns the refusal of a request that would disturb a guest's network without consent, or NULL.
+ */
+static json_t *refuse_network_loss(const struct named_moves *x)
+{
+    for (const struct planner_move *move = x->moves; move < x->moves + x->n; move++) {
+        const struct model_vm *vm = &x->model->vms[move->vm];
+        struct fit_refusal why;
+        if (vm->host == MODEL_NONE || vm->host == move->to || !vm_can_migrate_live(vm))
+            continue;
+        if (vm->accepts_network_loss || side_effects_check_networks(x->model, vm, &why) == FIT_OK)
+            continue;
+        const char *code = fit_code_name(why.code);
+        _cleanup_(freep) char *obstacle = fit_sentence(code, &why);
+        return refused_answer(obstacle, json_pack("[o]", refusal_json(code, &why)));
+    }
+    return NULL;
+}
+
 int planning_handle_migration_request(const struct planning *p, json_t **ret, struct err *err)
 {
     _cleanup_(named_moves_done) struct named_moves x = {.p = p,
@@ -283,7 +302,12 @@ int planning_handle_migration_request(const struct planning *p, json_t **ret, st
         x.how = (struct migration_choice){.mode = MIGRATE_OFFLINE};
     if (x.how.mode == MIGRATE_OFFLINE)
         return move_offline(&x, ret, err);
-    return move_live(&x, ret, err);
+    /* A restore or a rollback takes a guest back to its own network. */
+    json_t *refusal = has_class(p, "user") ? refuse_network_loss(&x) : NULL;
+    if (refusal == NULL)
+        return move_live(&x, ret, err);
+    *ret = refusal;
+    return 0;
 }
 
 /* ---- standby, wake-up and the wake test ---- */

@@ -58,7 +58,12 @@ check "virt-install installs a VM with its defaults" create installed --cdrom $i
 check "it imports a disk" create imported --import --disk $images/imported.qcow2 --network bridge=lan
 check "it starts a VM with cloud-init" create cloud --import --disk $images/cloud.qcow2 --cloud-init user-data=/run/user-data
 check "a drain leaves the guests of the NAT network" wait_until 30 prints "network.movable default" drain_preview
-check "until an admin allows their move" admin config set --yes network.movable default
+other=hv$((${home#hv} % 3 + 1))
+check "so does a request" is_refused_with "--accept-loss networks" admin migrate --yes installed "$other"
+check "unless it accepts the loss" admin migrate --accept-loss networks installed "$other"
+wait_until 30 plan_waits "$ASK"
+admin plan cancel --yes "$(<"$WORK/plan")" >/dev/null
+check "an admin allows their move" admin config set --yes network.movable default
 check "the preview of a drain names the NAT network and the deleted image" wait_until 30 preview_is_complete
 check "enabling HA warns of libvirt's firewall rules" prints "firewall rules" admin ha enable --yes
 check "the VMs are protected" wait_until 30 are_protected "${vms[@]}"
