@@ -77,6 +77,12 @@ bool planning_host_is_in_standby(const struct step *s _unused_, const struct vie
     return false;
 }
 
+void planning_add_host_power_info(const struct planning *planning _unused_,
+                                  const struct step *s _unused_, const struct state *state _unused_,
+                                  struct fleet_model *fleet _unused_)
+{
+}
+
 bool leader_leads(const struct leader *d _unused_)
 {
     return true;
