@@ -33,6 +33,23 @@ char *summary_describe_saving(const json_t *summary)
     return buf_take(&text);
 }
 
+char *summary_compare_with_estimate(const json_t *summary)
+{
+    const char *missed = text_at(summary, "saving.missed");
+    double estimate = real_at(summary, "saving.estimate_kwh");
+    struct buf text = {0};
+    if (estimate <= 0)
+        return missed != NULL ? xasprintf("a saving, but %s", missed) : NULL;
+    buf_addf(&text, "%.2f kWh in a whole night", estimate);
+    if (json_is_number(json_at(summary, "saving.kwh")) &&
+        number_at(summary, "recorded_seconds") > 0)
+        buf_addf(&text, ", of which %.0f %% was saved",
+                 100 * real_at(summary, "saving.kwh") / estimate);
+    if (missed != NULL)
+        buf_addf(&text, "; %s", missed);
+    return buf_take(&text);
+}
+
 char *summary_describe_migrations(const json_t *summary)
 {
     return xasprintf("%.0f succeeded, %.0f failed", real_at(summary, "migrations.succeeded"),
@@ -69,6 +86,9 @@ char *summary_describe_all(const json_t *summary)
         open += text_at(alarm, "until") == NULL;
     buf_addf(&text, "Saving: %s. Migrations: %s. Alarms: %zu open, %zu resolved", saving,
              migrations, open, json_array_size(alarms) - open);
+    _cleanup_(freep) char *expected = summary_compare_with_estimate(summary);
+    if (expected != NULL)
+        buf_addf(&text, ". Expected: %s", expected);
     if (text_at(summary, "hottest.host") != NULL)
         buf_addf(&text, ". Hottest: %s, %.0f °C", text_of(summary, "hottest.host"),
                  real_at(summary, "hottest.celsius"));

@@ -5,7 +5,9 @@
 
 #include <jansson.h>
 
-char *summary_describe_saving(const json_t *summary);     /* "4.2 kWh (1.26 EUR), from ..." */
+char *summary_describe_saving(const json_t *summary); /* "4.2 kWh (1.26 EUR), from ..." */
+/* Returns NULL if the summary has neither an estimate nor a missed night. */
+char *summary_compare_with_estimate(const json_t *summary);
 char *summary_describe_migrations(const json_t *summary); /* "12 succeeded, 1 failed" */
 char *summary_describe_all(const json_t *summary);        /* one line, most important first */
 /* Describes one item of "automatic_plans", as in "balance: 2 plans, 7 migrations". */

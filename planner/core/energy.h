@@ -11,8 +11,9 @@
 #define ENERGY_POINTS 11              /* of a curve: 0, 10, ... 100 % CPU */
 #define ENERGY_ASSUMED_IDLE_WATTS 120 /* of a host without any power reading */
 #define ENERGY_IDLE_SHARE 0.4         /* of the power at full load, for a host without a curve */
-#define ENERGY_PAUSE_KEY "power.paused_until" /* the cluster setting of skein power pause */
-#define ENERGY_STANDBY_WATTS 5                /* the default of energy.standby_watts */
+#define ENERGY_PAUSE_KEY "power.paused_until"     /* the cluster setting of skein power pause */
+#define ENERGY_ESTIMATE_KEY "energy.estimate_kwh" /* of one night, from skein power enable */
+#define ENERGY_STANDBY_WATTS 5                    /* the default of energy.standby_watts */
 #define ENERGY_JOULES_PER_KWH 3.6e6
 
 enum energy_source {

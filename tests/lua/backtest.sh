@@ -73,7 +73,7 @@ is night .no_moves.standby_host_hours 0
 echo 'local P = policy { name = "greedy", api = 2 } function P.plan(c) c:standby(c.hosts) end' >"$tmp/greedy.lua"
 says "host-hours leave the usual headroom" policy backtest "$tmp/greedy.lua" --trace "$tmp/night"
 jq '.hosts[].power.can_wake = false' "$tmp/night/0.json" >"$tmp/night/untested" && mv "$tmp/night/untested" "$tmp/night/0.json"
-[[ $("$skein" policy backtest night_consolidation --trace "$tmp/night" 2>&1) == *"first snapshot"*"skein host drill h1"* ]] ||
+[[ $("$skein" policy backtest night_consolidation --trace "$tmp/night" 2>&1) == *"first snapshot"*"has not passed a wake test"*"skein power enable"* ]] ||
     fail "the text does not say why no host enters standby"
 
 # Several policies: a is drained from the second sample on, and a guard with a parameter steers an optimiser.

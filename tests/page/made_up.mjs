@@ -44,6 +44,7 @@ async function answersOf(n, seed) {
     '/v1/placements': { ranking: [], rejected: [], warnings: [] },
     '/v1/ha': { enabled: false, consent: null, hosts: [], vms: [], fencing: [] },
     '/v1/bmcs': { bmcs: [{ host: 'hv1', verified: true, checked_by: 'hv3' }, { host: 'hv2', verified: true, checked_by: 'hv1', error: 'the BMC refuses the password' }] },
+    '/v1/power': { hosts: [{ host: 'hv3', awake: { code: 'UNTESTED', message: 'it has not passed a wake test', remedy: 'run the test: skein power enable' } }] },
     '/v1/tags': { tags: [] },
     '/v1/users': { users: [] },
     '/v1/commands': { commands: [] },
@@ -162,7 +163,7 @@ await run({
     await looks(page, 'week')
     Object.assign(answers['/v1/hosts'].hosts[0].power, { last_wake_proof: ago(3), wake_seconds: 40 })
     await go(page, '#/work')
-    await shows(page, '#power', /hv1.*checked by hv3.*woke on.*in 40 s.*hv2.*refuses the password.*not tested.*hv3.*none is monitored/)
+    await shows(page, '#power', /hv1.*checked by hv3.*woke on.*in 40 s.*hv2.*refuses the password.*not tested.*hv3.*none is monitored.*has not passed a wake test.*skein power enable/)
     await shows(page, 'main', /1 of 3 hosts updated.*hv2 has not come back.*Resume without hv2/)
     await looks(page, 'stopped roll')
     await go(page, '#/policies')

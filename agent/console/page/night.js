@@ -7,7 +7,7 @@ import { badge, hostLink } from './parts.js'
 /**
  * @typedef {{from: string, until: string}} Period @typedef {import('./dom.js').Child} Child
  * @typedef {{code: string, host: string | null, message: string, severity: string, from: string, until: string | null}} Alarm
- * @typedef {{kwh: number | null, money: number | null, currency: string | null, used_kwh: number | null, power: string | null, baseline: string, host_hours: number, hours_without_power: number}} Saving
+ * @typedef {{kwh: number | null, money: number | null, currency: string | null, used_kwh: number | null, power: string | null, baseline: string, host_hours: number, hours_without_power: number, estimate_kwh?: number, missed?: string}} Saving
  * @typedef {{host: string, at: string, celsius?: number, percent?: number}} Peak
  * @typedef {Period & {period: string, recorded_seconds: number, saving: Saving, standby: {host: string, hours: number, periods: Period[]}[], migrations: {succeeded: number, failed: number}, hottest: Peak | null, busiest: Peak | null, alarms: Alarm[]}} Summary
  */
@@ -23,8 +23,8 @@ const TITLES = { 'last night': 'Last night', tonight: 'Tonight so far' }
 const fact = (term, value, detail) => h('div', {}, h('dt', {}, term), h('dd', {}, value), h('dd', { class: 'small' }, detail))
 
 /** @param {Summary} summary */
-function facts({ saving: { kwh, money, currency, used_kwh: used, host_hours: hours }, standby, migrations, hottest, busiest }) {
-  const worth = [money !== null && `${money.toFixed(2)} ${currency ?? ''}`, used && `${quantity(used, 'kWh')} used`]
+function facts({ saving: { kwh, money, currency, used_kwh: used, host_hours: hours, estimate_kwh: estimate }, standby, migrations, hottest, busiest }) {
+  const worth = [money !== null && `${money.toFixed(2)} ${currency ?? ''}`, estimate && `${quantity(estimate, 'kWh')} expected`, used && `${quantity(used, 'kWh')} used`]
   return h('dl', {},
     fact('Energy saved', quantity(kwh, 'kWh'), worth.filter(Boolean).join(' · ')),
     fact('In standby', count(standby.length, 'host'), hours > 0 && `${duration(hours * HOUR)} in total`),
@@ -90,5 +90,5 @@ export function summaryCard(view, query = '') {
   return h('section', { class: 'card night' },
     h('h2', {}, TITLES[summary.period] ?? 'Summary', ' ', h('span', { class: 'small' }, `${moment(summary.from)} to ${moment(summary.until)}`)),
     summary.recorded_seconds === 0 && summary.alarms.length === 0 ? h('p', {}, 'Nothing was recorded in this period.')
-      : [facts(summary), h('div', { class: 'halves' }, hasTracks && standbyTracks(summary), attention(summary)), footnote(summary)])
+      : [facts(summary), summary.saving.missed && h('p', { class: 'warning' }, summary.saving.missed), h('div', { class: 'halves' }, hasTracks && standbyTracks(summary), attention(summary)), footnote(summary)])
 }

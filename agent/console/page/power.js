@@ -10,7 +10,9 @@ import { needsRight, needsRole } from './rights.js'
 
 /** @typedef {{host: string, verified: boolean, checked_by?: string, error?: string}} Bmc @typedef {import('./types.js').Host} Host */
 
-const HOSTS = '/v1/hosts?fields=name,state,alive,voter,power.last_wake_proof,power.wake_seconds,power.stays_awake'
+/** @typedef {{code: string, message: string, remedy: string | null}} Awake */
+
+const HOSTS = '/v1/hosts?fields=name,state,alive,voter,power.last_wake_proof,power.wake_seconds'
 const TEST_FAILURES = ['SKEIN_WAKE_FAILED', 'SKEIN_STANDBY_FAILED']
 const REFRESH = 15_000
 const POLICY = 'night_consolidation'
@@ -31,15 +33,22 @@ function describeWakeTest({ name, power }, health) {
   return [badge('ok'), ` woke on ${moment(power.last_wake_proof)}`, power.wake_seconds !== undefined && `, in ${duration(power.wake_seconds * 1000)}`]
 }
 
+/** @param {Awake | null | undefined} awake */
+function describeAwake(awake) {
+  if (!awake) return []
+  return [sentence(awake.message), awake.remedy && h('div', { class: 'small' }, `To change that, ${awake.remedy}`)]
+}
+
 /** @param {import('./types.js').View} view @param {string} [only] the name of one host */
 export function powerCard(view, only) {
   const title = 'BMC and wake test'
-  const responses = ['/v1/bmcs', HOSTS].map((path) => callBehind(path, undefined, view.redraw, REFRESH))
+  const responses = ['/v1/bmcs', HOSTS, '/v1/power'].map((path) => callBehind(path, undefined, view.redraw, REFRESH))
   for (const response of responses) if (response === undefined || response instanceof Error) return card(title, unready(response))
-  const [{ bmcs }, { hosts }] = /** @type {[{bmcs: Bmc[]}, {hosts: Host[]}]} */ (responses)
+  const [{ bmcs }, { hosts }, power] = /** @type {[{bmcs: Bmc[]}, {hosts: Host[]}, {hosts: {host: string, awake: Awake | null}[]}]} */ (responses)
   const bmcOf = new Map(bmcs.map((bmc) => [bmc.host, bmc]))
+  const awakeOf = new Map(power.hosts.map((one) => [one.host, one.awake]))
   const rows = hosts.filter((host) => only === undefined || host.name === only).sort((a, b) => byName(a.name, b.name)).map((host) =>
-    [hostLink(host.name), badge(stateOf(host)), describeBmc(bmcOf.get(host.name)), describeWakeTest(host, view.fleet.status.health), sentence(host.power?.stays_awake)])
+    [hostLink(host.name), badge(stateOf(host)), describeBmc(bmcOf.get(host.name)), describeWakeTest(host, view.fleet.status.health), describeAwake(awakeOf.get(host.name))])
   return card(title, h('div', { id: 'power' }, longTable(['Host', 'State', 'BMC', 'Wake test', 'Stays awake because'], rows, 'host')))
 }
 

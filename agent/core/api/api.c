@@ -14,6 +14,7 @@
 #include "agent/core/api/invitations.h"
 #include "agent/core/api/listing.h"
 #include "agent/core/api/peer_query.h"
+#include "agent/core/api/power.h"
 #include "agent/core/api/progress.h"
 #include "agent/core/api/selection.h"
 #include "agent/core/api/timeline.h"
@@ -288,6 +289,7 @@ static const struct route {
     {"POST", "/v1/reservations/release", PLANNER, .post = api_release},
     {"GET", "/v1/fence", PLANNER, .show = api_show_fence},
     {"GET", "/v1/bmcs", PLANNER, .get = api_show_bmcs},
+    {"GET", "/v1/power", PLANNER, .show = api_show_power, .reads_fleet = true},
     {"GET", "/v1/maintenance", PLANNER, .get = api_show_maintenance},
     {"GET", "/v1/progress", PLANNER, .show = api_show_progress},
     {"GET", "/v1/roll", PLANNER, .get = api_show_roll},

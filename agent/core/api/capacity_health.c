@@ -1,5 +1,6 @@
 #include "agent/core/api/capacity_health.h"
 
+#include "agent/core/api/power.h"
 #include "agent/core/arbiter/saturation.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/model/fleet.h"
@@ -163,6 +164,7 @@ void api_add_capacity_findings(const struct api_context *c, json_t *health)
     for (size_t i = 0; i < saturation->n_hosts; i++)
         check_saturation(c, &saturation->hosts[i], health);
     check_voter_spread(c, health);
+    api_add_missed_night_finding(c, health);
 
     _cleanup_(power_log_done) struct power_log log = {0};
     power_log_init(&log, c->step, c->state);

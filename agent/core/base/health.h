@@ -188,6 +188,8 @@
       "read the agent's log on @, then drain it and repeat the wake test: skein host drill @")     \
     X(STANDBY_TOO_LONG, "warning", "a host in standby has missed its regular wake-up",             \
       "let it renew its certificates and install updates: skein host wake @")                      \
+    X(NOTHING_SAVED, "warning", "power saving is on, but no host has slept through the night",     \
+      "to see what keeps the hosts awake now, run: skein power status")                            \
     X(DEFINED_TWICE, "warning", "a VM is defined on two hosts",                                    \
       "on the host with the outdated definition, run: virsh undefine --keep-nvram --keep-tpm @")   \
     X(DEFINED_ELSEWHERE, "warning", "a VM is transient, and its definition is on another host",    \

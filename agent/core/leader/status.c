@@ -4,6 +4,7 @@
 static json_t *version_state(const struct evaluator *e)
 {
     json_t *health = e->q.health != NULL ? json_loads(e->q.health, 0, NULL) : NULL;
+    json_object_del(health, "awake"); /* it grows with the cluster, and has its own route */
     json_t *o = json_pack("{s:s, s:o, s:s?, s:i, s:o, s:O?, s:s, s:O?}", "name", e->policy, "at",
                           e->q.at != 0 ? json_string(TIME_TEXT(e->q.at)) : json_null(), "outcome",
                           e->q.outcome, "failures", (int)e->q.failures, "health",

@@ -75,6 +75,9 @@ static json_t *list_figures(const json_t *summary)
     _cleanup_(freep) char *saving = summary_describe_saving(summary);
     _cleanup_(freep) char *migrations = summary_describe_migrations(summary);
     json_t *lines = json_pack("[o]", json_sprintf("Saving: %s", saving));
+    _cleanup_(freep) char *expected = summary_compare_with_estimate(summary);
+    if (expected != NULL)
+        json_array_append_new(lines, json_sprintf("Expected: %s", expected));
     if (json_array_size(json_at(summary, "standby")) > 0)
         json_array_append_new(lines,
                               json_sprintf("Baseline: %s", text_of(summary, "saving.baseline")));

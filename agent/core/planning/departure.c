@@ -10,6 +10,7 @@
 #include "agent/core/planning/sleeping_voter.h"
 #include "agent/core/planning/voter_seats.h"
 #include "agent/core/state/cluster.h"
+#include "planner/core/awake.h"
 #include "proto/base/shell.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
@@ -94,12 +95,13 @@ static bool is_named_fencer(const struct state *state, const char *host)
 
 static int check_no_duty(const struct state *state, const struct view_host *h, struct err *err)
 {
-    if (h->capability != NULL && h->capability->issuer)
-        return err_set(err, ERR_CONFLICT, "it issues the hosts' certificates");
     if (is_named_fencer(state, h->name))
         return err_set(err, ERR_CONFLICT, "it is a fencer");
     if (h->capability != NULL && count_served_storage(state, h) > 0)
         return refuse_storage(h->name, h->capability->serves[0], err);
+    /* skein power enable can move this duty, which helps only if it is the last one. */
+    if (h->capability != NULL && h->capability->issuer)
+        return err_set(err, ERR_CONFLICT, AWAKE_ISSUER_DUTY);
     return 0;
 }
 

@@ -100,6 +100,7 @@ struct planning {
     struct reservations *reservations;    /* for placements */
     struct saturation saturation;
     struct start_order *start_order;
+    struct missed_night *missed_night;
 };
 
 struct planning *planning_new(struct term *term);

@@ -3,6 +3,7 @@
  * asked what its active one is asked, and never acted on. */
 #include <stdio.h>
 
+#include "agent/core/planning/missed_night.h"
 #include "agent/core/planning/planning.h"
 #include "agent/core/planning/policy_hooks.h"
 #include "proto/json_read.h"
@@ -164,6 +165,7 @@ void planning_update_policies(struct planning *planning, struct step *s, const s
             planning->evaluators[i].omitted_until = 0;
     policy_hooks_record(planning, s, state);
     planning_choose_drain_policy(planning, s, state);
+    missed_night_tick(planning, s, state);
 }
 
 /* ---- versions ---- */

@@ -1,8 +1,12 @@
 #include "agent/ctl/common/saving.h"
 
+#include "planner/core/awake.h"
 #include "planner/core/constraints/sleeping_reserve.h"
-#include "proto/base/shell.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
+
+#define REASONS_MAX 8
 
 struct model *standby_fetch_cluster_snapshot(const struct cli *cli)
 {
@@ -18,54 +22,53 @@ struct model *standby_fetch_cluster_snapshot(const struct cli *cli)
     return m;
 }
 
-const char *standby_explain_why_not_allowed(const struct model_host *h)
+/* Returns a new {MESSAGE: reason with "hosts"}. */
+static json_t *group_hosts_by_reason(const struct model *m, int64_t n_plus)
 {
-    if (h->stays_awake != NULL)
-        return h->stays_awake;
-    if (h->standby_allowed == TRI_UNKNOWN)
-        return "it has no BMC (skein bmc add) and no other power.driver";
-    if (h->standby_allowed == TRI_NO)
-        return "power.standby is \"never\" in its agent.conf";
-    return "it has the tag standby=never";
+    json_t *groups = json_object();
+    for (int h = 0; h < m->n_hosts; h++) {
+        if (m->hosts[h].state == HOST_STANDBY)
+            continue;
+        _cleanup_json_ json_t *reason = awake_find_obstacle(m, h);
+        if (reason == NULL)
+            reason = awake_find_lack_of_capacity(m, h, n_plus);
+        if (reason == NULL)
+            continue;
+        const char *message = text_of(reason, "message");
+        if (json_object_get(groups, message) == NULL)
+            json_object_set(groups, message, reason);
+        json_array_append_new(json_put_array(json_object_get(groups, message), "hosts"),
+                              json_string(m->hosts[h].name));
+    }
+    return groups;
+}
+
+char *standby_describe_obstacles(const struct model *m, int64_t n_plus)
+{
+    _cleanup_json_ json_t *groups = group_hosts_by_reason(m, n_plus);
+    struct buf text = {0};
+    size_t n_lines = 0;
+    buf_adds(&text, "no host can enter standby:");
+    JSON_EACH_MEMBER (message, reason, groups) {
+        const json_t *hosts = json_at(reason, "hosts");
+        if (n_lines++ == REASONS_MAX) {
+            buf_adds(&text, "\n  for the other hosts, run: skein power status");
+            break;
+        }
+        buf_addf(&text, "\n  %s", json_string_value(json_array_get(hosts, 0)));
+        if (json_array_size(hosts) > 1)
+            buf_addf(&text, " and %zu more", json_array_size(hosts) - 1);
+        buf_addf(&text, ": %s", message);
+        if (text_at(reason, "remedy") != NULL)
+            buf_addf(&text, "; %s", text_of(reason, "remedy"));
+    }
+    return buf_take(&text);
 }
 
 char *standby_explain_why_no_host_qualifies(const struct model *m)
 {
-    static const char *const causes[STANDBY_OBSTACLES] = {
-        [STANDBY_POSSIBLE] = "needed for the memory and vCPUs of the VMs and for the N+1 reserve",
-        [STANDBY_OUT_OF_SERVICE] = "not in service",
-        [STANDBY_VOTER] = "voters, which stay awake",
-        [STANDBY_NOT_ALLOWED] =
-            "with a duty, without a BMC or power.driver, or with standby set to never",
-        [STANDBY_UNTESTED] = "without a wake test",
-    };
-    int counts[STANDBY_OBSTACLES] = {0};
-    const char *first[STANDBY_OBSTACLES] = {NULL};
-    if (standby_compute_max_standby_hosts(m, 0) >
-        0) /* the argument 0 assumes no CPU load, as at night */
+    /* The argument 0 assumes no CPU load, as at night. */
+    if (standby_compute_max_standby_hosts(m, 0) > 0)
         return NULL;
-    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
-        enum standby_obstacle obstacle = standby_find_cause(m, h);
-        if (counts[obstacle]++ == 0)
-            first[obstacle] = h->name;
-    }
-    struct buf text = {0};
-    buf_adds(&text, "no host can enter standby:");
-    for (int i = 0; i < STANDBY_OBSTACLES; i++) {
-        if (counts[i] > 0)
-            buf_addf(&text, "\n  %s: %s", causes[i], first[i]);
-        if (counts[i] > 1)
-            buf_addf(&text, " and %d more", counts[i] - 1);
-        if (counts[i] > 0 && i == STANDBY_UNTESTED)
-            buf_addf(&text, "; drain the host, then run: %s",
-                     SHELL("skein host drill %s", first[i]));
-        if (counts[i] > 3 && i == STANDBY_VOTER)
-            buf_adds(&text, "; to use three voters, run: skein power enable --voters 3");
-    }
-    if (counts[STANDBY_VOTER] == 3 && m->n_hosts == 3 && m->limits.reserve == NULL)
-        buf_adds(&text,
-                 "\nThe cluster needs three voters. To let one of them sleep, run: skein power "
-                 "enable --param reserve=standby\nOr add a witness, which is a small machine "
-                 "without VMs: skein setup --witness NAME");
-    return buf_take(&text);
+    return standby_describe_obstacles(m, MAX(m->limits.n_plus, (int64_t)1));
 }

@@ -8,6 +8,8 @@
 /* Returns the cluster's current snapshot, or NULL if the agent does not provide one. */
 struct model *standby_fetch_cluster_snapshot(const struct cli *cli);
 
+/* Returns "no host can enter standby:", and one line for each reason. The caller frees it. */
+char *standby_describe_obstacles(const struct model *m, int64_t n_plus);
 /* Returns why no host can enter standby and how to fix that, or else NULL. The caller frees it. */
 char *standby_explain_why_no_host_qualifies(const struct model *m);
 
@@ -15,8 +17,5 @@ char *standby_explain_why_no_host_qualifies(const struct model *m);
 char *standby_explain_policy_veto(json_t *snapshot);
 /* The same for the running cluster. */
 char *standby_fetch_policy_veto(const struct cli *cli);
-
-/* Returns the cause of STANDBY_NOT_ALLOWED, as a clause. */
-const char *standby_explain_why_not_allowed(const struct model_host *h);
 
 #endif

@@ -2,6 +2,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/inspect/measurements.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 #include "proto/summary_text.h"
@@ -28,6 +29,12 @@ static void print_saving(const json_t *summary)
     _cleanup_(freep) char *saving = summary_describe_saving(summary);
     print_label("saving", 0);
     puts(saving);
+    _cleanup_(freep) char *expected = summary_compare_with_estimate(summary);
+    if (expected != NULL) {
+        _cleanup_(freep) char *local = local_time_convert(expected);
+        print_label("expected", 0);
+        puts(local);
+    }
     if (text_at(summary, "saving.power") != NULL) {
         print_label("baseline", 0);
         puts(text_of(summary, "saving.baseline"));

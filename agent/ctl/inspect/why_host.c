@@ -2,10 +2,8 @@
 #include "agent/ctl/common/saving.h"
 #include "agent/ctl/inspect/why.h"
 #include "planner/core/plan/decision.h"
-#include "planner/core/wake.h"
 
 #define BLOCKED_NAMED 3 /* maximum number of VMs named as blocking a drain */
-#define DAY_MS 86400000
 
 /* A restore would return a half-updated host to service, so the update's remedies go first. */
 static void say_failed_update(struct why *w, const char *name)
@@ -56,31 +54,6 @@ static void say_away(struct why *w, const json_t *order)
                  shell_choose_vm_name_or_uuid(text_at(first, "vm"), text_at(first, "uuid"))));
 }
 
-/* Prints why the host can never enter standby, and returns false if there is no such reason. */
-static bool say_obstacle(struct why *w, const struct model *m, const struct model_host *host)
-{
-    switch (standby_find_cause(m, host)) {
-    case STANDBY_VOTER:
-        why_add_line(w, "The host is awake because it is a voter, and the quorum needs it.");
-        return true;
-    case STANDBY_NOT_ALLOWED:
-        why_add_line(w, "The host is awake because %s.", standby_explain_why_not_allowed(host));
-        return true;
-    case STANDBY_UNTESTED:
-        why_add_line(
-            w,
-            "The host is awake because it has not passed a wake test, which needs an empty host.");
-        why_suggest_command(w, host->n_vms > 0 ? SHELL("skein drain %s", host->name)
-                                               : SHELL("skein host drill %s", host->name));
-        return true;
-    case STANDBY_POSSIBLE:
-    case STANDBY_OUT_OF_SERVICE:
-    case STANDBY_OBSTACLES:
-        break;
-    }
-    return false;
-}
-
 /* The hold or cooldown that keeps a VM on its host for the longest time. */
 struct held_vm {
     const struct model_vm *vm; /* NULL: no VM is held */
@@ -88,11 +61,9 @@ struct held_vm {
     msec until;
 };
 
-/* Emptying a host waits for the last of its VMs, whereas a relief can start with the first. */
-enum which_vm { FIRST_RELEASED, LAST_RELEASED };
-
+/* Finds the VM that is the first to become free to move. */
 static struct held_vm find_held_vm(const struct why *w, const struct model *m,
-                                   const struct model_host *host, enum which_vm which)
+                                   const struct model_host *host)
 {
     _cleanup_json_ json_t *holds = NULL, *longest = json_object();
     struct held_vm found = {0};
@@ -107,78 +78,18 @@ static struct held_vm find_held_vm(const struct why *w, const struct model *m,
         const struct model_vm *vm = &m->vms[host->vms[i]];
         const json_t *hold = json_object_get(longest, or_empty(vm->uuid));
         msec until = time_at(hold, "until");
-        bool is_better = which == LAST_RELEASED ? until > found.until : until < found.until;
-        if (hold != NULL && vm_takes_resources(vm) && (found.vm == NULL || is_better))
+        if (hold != NULL && vm_takes_resources(vm) && (found.vm == NULL || until < found.until))
             found = (struct held_vm){vm, json_path_equals(hold, "source", "cooldown"), until};
     }
     return found;
 }
 
-static void say_held_vm(struct why *w, const char *introduction, struct held_vm held)
+static void say_held_vm(struct why *w, struct held_vm held)
 {
-    why_add_line(w, "%s %s %s until %.19sZ.", introduction, vm_label(held.vm),
+    why_add_line(w, "Its VM %s %s until %.19sZ.", vm_label(held.vm),
                  held.is_cooldown ? "is in its cooldown" : "is held", TIME_TEXT(held.until));
     why_suggest_command(w, SHELL("skein vm release %s",
                                  shell_choose_vm_name_or_uuid(held.vm->name, held.vm->uuid)));
-}
-
-/* Prints the temporary obstacle to a standby that ends last, if there is one. */
-static void say_delay(struct why *w, const struct model *m, const struct model_host *host)
-{
-    struct held_vm held = find_held_vm(w, m, host, LAST_RELEASED);
-    msec up_until = sat_add(host->woken_at, sat_mul(m->limits.min_up_seconds, 1000));
-    if (host->needed_for != NULL)
-        why_add_line(w, "The host stays awake until the %s that needs it has ended.",
-                     wake_describe_why_host_is_needed(host));
-    else if (wake_host_must_stay_up(m, (int)(host - m->hosts), MAX(up_until, m->taken_at)))
-        why_add_line(w,
-                     "The host was woken %lld times in 24 hours, so it stays awake until %.19sZ at "
-                     "the latest.",
-                     (long long)host->wakes_24h, TIME_TEXT(MAX(host->woken_at, 0) + DAY_MS));
-    else if (up_until > m->taken_at && up_until > held.until)
-        why_add_line(
-            w,
-            "The host stays awake until %.19sZ, because it was woken recently (limits.min_up_s).",
-            TIME_TEXT(up_until));
-    else if (held.vm != NULL)
-        say_held_vm(w, "The host cannot be emptied, because", held);
-}
-
-static enum decision_code decision_of(const json_t *policy)
-{
-    return decision_parse_code(text_at(policy, "run.decision.code"));
-}
-
-/* Prints why no policy puts the host into standby. */
-static void say_power_policies(struct why *w, const struct model *m, const struct model_host *host)
-{
-    json_t *policies = json_at(w->policies, "policies");
-    int n = 0;
-    JSON_EACH (policy, policies) {
-        if (!why_policy_serves(w, policy, PURPOSE_POWER))
-            continue;
-        const char *opens_at = text_at(policy, "run.decision.window_opens_at");
-        const json_t *refusal =
-            json_find_object_by_string(json_at(policy, "run.refused"), "host", host->name);
-        const json_t *wish = json_object_get(json_at(policy, "run.health.kept_awake"), host->name);
-        if (wish != NULL) {
-            why_add_line(w, "Policy %s keeps the host awake%s%s", text_of(wish, "policy"),
-                         text_of(wish, "reason")[0] != '\0' ? ": " : ".", text_of(wish, "reason"));
-            return;
-        }
-        if (decision_of(policy) == DECISION_OUTSIDE_SCHEDULE && opens_at != NULL)
-            why_add_line(w, "The host stays awake until the next window of %s opens, at %.19sZ.",
-                         text_of(policy, "name"), opens_at);
-        if (n++ == 0)
-            say_delay(w, m, host);
-        why_add_decision(w, policy);
-        if (refusal != NULL && text_at(refusal, "vm") == NULL)
-            why_add_refusal(w, host->name, refusal);
-    }
-    if (n == 0) {
-        why_add_line(w, "The host is awake because no policy that saves power is on.");
-        why_suggest_command(w, "skein power enable");
-    }
 }
 
 /* Prints the thermal state unless it is ok, and returns true if the host needs relief. */
@@ -203,9 +114,9 @@ static void say_first_released_vm(struct why *w, const char *name)
     int host = m != NULL ? model_find_host(m, name) : MODEL_NONE;
     if (host == MODEL_NONE)
         return;
-    struct held_vm held = find_held_vm(w, m, &m->hosts[host], FIRST_RELEASED);
+    struct held_vm held = find_held_vm(w, m, &m->hosts[host]);
     if (held.vm != NULL)
-        say_held_vm(w, "Its VM", held);
+        say_held_vm(w, held);
 }
 
 static bool is_held_back(const char *text)
@@ -255,23 +166,26 @@ static void say_next_step(struct why *w, const char *name, bool needs_relief)
 
 static void say_awake(struct why *w, const char *name)
 {
-    _cleanup_(model_freep) struct model *m = standby_fetch_cluster_snapshot(w->cli);
-    int host = m != NULL ? model_find_host(m, name) : MODEL_NONE, asleep = 0;
-    if (host == MODEL_NONE || say_obstacle(w, m, &m->hosts[host]))
+    _cleanup_json_ json_t *power = NULL;
+    struct err err;
+    if (cli_call(w->cli, "/v1/power", NULL, &power, &err) < 0) {
+        why_add_line(w, "The leader has not said why the host is awake: %s", err.msg);
         return;
-    if (!why_add_line_if_frozen_or_paused(w))
-        say_power_policies(w, m, &m->hosts[host]);
+    }
+    const json_t *host = json_find_object_by_string(json_at(power, "hosts"), "host", name);
+    const json_t *reason = json_at(host, "awake");
+    if (!json_is_object(reason))
+        return;
+    why_add_line(w, "The host is awake because %s.", text_of(reason, "message"));
+    why_note_code(w, text_at(reason, "code"), NULL);
+    if (text_at(reason, "command") != NULL)
+        why_suggest_command(w, text_at(reason, "command"));
+    else if (text_at(reason, "remedy") != NULL)
+        why_add_line(w, "To change that, %s.", text_of(reason, "remedy"));
     _cleanup_json_ json_t *woken = why_find_last_event(w, "host", name, "wake");
     if (woken != NULL)
         why_add_line(w, "It was woken at %.19sZ: %s", text_of(woken, "at"),
                      text_of(woken, "reason"));
-    for (int h = 0; h < m->n_hosts; h++)
-        asleep += m->hosts[h].state == HOST_STANDBY;
-    why_add_line(w, "The present load allows at most %d of the %d hosts in standby, and %d %s.",
-                 standby_compute_max_standby_hosts(m, QUANTITY_UNKNOWN), m->n_hosts, asleep,
-                 asleep == 1 ? "is" : "are");
-    if (m->hosts[host].n_vms == 0)
-        why_suggest_command(w, SHELL("skein host standby %s", name));
 }
 
 /* Prints when a standby ends. It has a fixed end only if a policy wakes all hosts in the morning.

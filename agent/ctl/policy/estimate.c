@@ -1,15 +1,21 @@
 /* estimate.c - the assumptions and the policies of an estimate. */
 #include <limits.h>
+#include <math.h>
 #include <unistd.h>
 
+#include "agent/ctl/common/stored_policies.h"
 #include "agent/ctl/policy/estimate_parts.h"
+#include "planner/core/model/power_policies.h"
+#include "planner/core/model/tag_key.h"
 #include "planner/worker/api/tzdata.h"
 #include "planner/worker/api/zone.h"
+#include "proto/canon.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
 
 #define BALANCER "balance"
 #define OFFICE_HOURS "office_hours"
+#define STOP_STEP_MS 60000
 
 /* ---- the fleet ---- */
 
@@ -40,6 +46,49 @@ void estimate_assume_installed(json_t *snapshot, const struct model *m,
         json_object_del(json_at(doc, "power"), "reserve_obstacle");
         json_put_text(json_at(doc, "power"), "reserve_obstacle", hosts[h].reserve_obstacle);
     }
+}
+
+static bool controls_any_vm(const json_t *snapshot, const char *policy)
+{
+    JSON_EACH (vm, json_at(snapshot, "vms"))
+        if (power_policies_allow(text_at(vm, "tags." TAG_POWER_POLICY), policy))
+            return true;
+    return false;
+}
+
+static double find_mean_load_per_vcpu(const json_t *snapshot)
+{
+    double cores = 0, vcpus = 0;
+    JSON_EACH (vm, json_at(snapshot, "vms")) {
+        if (!trace_vm_is_active(vm))
+            continue;
+        cores += json_number_value(json_at(vm, "cpu_used_cores"));
+        vcpus += json_number_value(json_at(vm, "vcpus"));
+    }
+    return vcpus > 0 ? cores / vcpus : 0;
+}
+
+json_t *estimate_resume_vms(json_t *snapshot)
+{
+    _cleanup_json_ json_t *stored = NULL;
+    json_t *policies = json_array();
+    stored_policies_list(snapshot, &stored, &(struct err){0});
+    JSON_EACH (policy, stored)
+        if (json_path_is_true(policy, "is_active") &&
+            controls_any_vm(snapshot, text_of(policy, "name")))
+            json_array_append(policies, policy);
+
+    double load = find_mean_load_per_vcpu(snapshot); /* a stopped VM's own load is unknown */
+    JSON_EACH (vm, json_at(snapshot, "vms")) {
+        if (trace_vm_is_active(vm) ||
+            json_find_object_by_string(policies, "name", text_of(vm, "stopped_by")) == NULL)
+            continue;
+        double cores = load * json_number_value(json_at(vm, "vcpus"));
+        json_put_string(vm, "state", "running");
+        json_object_del(vm, "stopped_by");
+        json_object_set_new(vm, "cpu_used_cores", canon_milli(llround(cores * 1000)));
+    }
+    return policies;
 }
 
 void estimate_make_baseline(json_t *snapshot)
@@ -119,6 +168,8 @@ int estimator_load(struct estimator *e, int max_moves, struct err *err)
     struct backtest *b = &e->backtest;
     e->zone = e->request->zone != NULL ? e->request->zone : "UTC";
     o->stem = e->request->stem;
+    o->stored = e->request->stored;
+    o->runs_active = o->stored != NULL;
     o->params = json_object();
     json_object_update(o->params, json_unconst(e->request->params));
     for (size_t i = 0; e->request->typed_params != NULL && e->request->typed_params[i] != NULL; i++)
@@ -153,13 +204,29 @@ int estimator_load(struct estimator *e, int max_moves, struct err *err)
     return 0;
 }
 
+/* A replay begins at night with all VMs running. Those that would have stopped in the evening must
+ * neither be migrated nor count as a saving. */
+static int stop_vms(struct estimator *e, struct err *err)
+{
+    for (int i = 0; i < e->backtest.n_policies; i++) {
+        struct backtest_policy *p = &e->backtest.policies[i];
+        if (json_find_object_by_string(e->request->stored, "name", p->name) == NULL)
+            continue;
+        if (estimator_ask(e, p, err) < 0)
+            return -(int)err->code;
+        while (replay_busy(e->replay) && replay_wait(e->replay, STOP_STEP_MS))
+            continue;
+    }
+    return 0;
+}
+
 int estimator_start(struct estimator *e, const struct trace *t, struct err *err)
 {
     if (replay_new(t, &e->replay, err) < 0)
         return -(int)err->code;
     replay_set_standby_watts(e->replay, e->request->standby_watts);
     backtest_add_guards(&e->backtest, e->replay);
-    return 0;
+    return stop_vms(e, err);
 }
 
 void estimator_done(struct estimator *e)

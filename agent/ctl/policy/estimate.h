@@ -17,6 +17,7 @@ struct estimate_request {
     const json_t *params;            /* as in struct backtest_options, or NULL */
     const char *const *typed_params; /* likewise */
     const char *zone;                /* unless params has one; NULL: UTC */
+    const json_t *stored;            /* further policies, from estimate_resume_vms(); or NULL */
     double standby_watts;
     const char *stage;        /* shown with the progress on a terminal, or NULL */
     struct fork_server *stem; /* borrowed, so that many estimates start it only once; or NULL */
@@ -29,6 +30,9 @@ bool estimate_is_known_zone(const char *zone); /* false for NULL */
 /* Writes the hosts of its model into the snapshot, as they would be after the installation. */
 void estimate_assume_installed(json_t *snapshot, const struct model *m,
                                const struct installation *how);
+/* Marks the VMs that a policy has stopped as running, because they return. Returns a new list of
+ * the active policies that stop and start VMs (stored_policies.h), to be replayed as well. */
+json_t *estimate_resume_vms(json_t *snapshot);
 /* Wakes all hosts, and removes what held only at the snapshot's moment, such as temperatures. */
 void estimate_make_baseline(json_t *snapshot);
 /* Returns {"measured", "estimated", "assumed"}, the number of hosts with each energy_source. */

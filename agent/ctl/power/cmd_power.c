@@ -2,7 +2,6 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"
-#include "agent/ctl/common/saving.h"
 #include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
@@ -10,9 +9,9 @@
 #include "agent/ctl/policy/policy_values.h"
 #include "agent/ctl/power/commands.h"
 #include "agent/ctl/power/wake_tests.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
-#include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/energy.h"
 #include "proto/base/clock.h"
 #include "proto/base/quantity.h"
@@ -47,53 +46,27 @@ static const struct table_column columns[] = {
     {"STAYS AWAKE BECAUSE", .path = "stays_awake", .wrap = true},
 };
 
-/* A wake test drains the host, which a keep rule prevents. */
-static json_t *describe_missing_test(const struct model *m, const struct model_host *h)
+static void print_missed_night(const json_t *cause)
 {
-    struct fit_refusal why;
-    for (int i = 0; i < h->n_vms; i++)
-        if (vm_takes_resources(&m->vms[h->vms[i]]) &&
-            fit_may_leave(m, h->vms[i], &why) == FIT_RULE_KEEP)
-            return json_sprintf("rule %s", why.message);
-    return json_string("it needs a wake test; run: skein power enable");
+    if (!json_is_object(cause))
+        return;
+    _cleanup_(freep) char *message = local_time_convert(text_of(cause, "message"));
+    printf("The last night saved little or nothing. %s stayed awake, because %s.\n",
+           text_of(cause, "host"), message);
 }
 
-/* Returns a new string, or NULL if a policy may put the host into standby. */
-static json_t *describe_obstacle(const struct model *m, const struct model_host *h,
-                                 const json_t *in_test)
+/* Lists each remedy once, for the first host that it concerns. */
+static void print_remedies(const json_t *hosts)
 {
-    if (json_list_contains(in_test, h->name))
-        return json_string("its wake test has not finished; to resume it, run: skein power enable");
-    switch (standby_find_cause(m, h)) {
-    case STANDBY_OUT_OF_SERVICE:
-        return json_string("it is not in service");
-    case STANDBY_VOTER:
-        if (sleeping_reserve_is_on(m) && h->can_wake == TRI_YES && h->reserve_obstacle != NULL)
-            return json_sprintf("it is a voter, and %s", h->reserve_obstacle);
-        for (const struct model_host *other = m->hosts; other < m->hosts + m->n_hosts; other++)
-            if (other->spare_voter)
-                return json_sprintf("it is a voter, and only voter %s may sleep", other->name);
-        return json_string("it is a voter");
-    case STANDBY_NOT_ALLOWED:
-        return json_string(standby_explain_why_not_allowed(h));
-    case STANDBY_UNTESTED:
-        if (h->state == HOST_UP)
-            return describe_missing_test(m, h);
-        break;
-    case STANDBY_POSSIBLE:
-    case STANDBY_OBSTACLES:
-        break;
+    _cleanup_json_ json_t *printed = json_object();
+    JSON_EACH (host, hosts) {
+        const char *remedy = text_at(host, "awake.remedy");
+        if (remedy == NULL || json_object_get(printed, remedy) != NULL)
+            continue;
+        printf("%sFor %s, %s\n", json_object_size(printed) == 0 ? "\n" : "", text_of(host, "host"),
+               remedy);
+        json_put_flag(printed, remedy, true);
     }
-    return NULL;
-}
-
-/* Shut-off VMs keep no host awake, and skein host list does not count them either. */
-static int count_active_vms(const struct model *m, const struct model_host *h)
-{
-    int n = 0;
-    for (int i = 0; i < h->n_vms; i++)
-        n += vm_takes_resources(&m->vms[h->vms[i]]);
-    return n;
 }
 
 /* Returns the end of the present pause as a new reference, or NULL. */
@@ -114,31 +87,16 @@ static CLI_PLAIN_COMMAND(cmd_power_status, (.name = "power status", .formats = C
                          "Show whether power saving is on, and what keeps each host awake.\n",
                          EXAMPLES("  skein power status\n"))
 {
-    _cleanup_json_ json_t *policies = NULL;
-    if (fetch_policies(cli, &policies, err) < 0)
+    _cleanup_json_ json_t *policies = NULL, *doc = NULL;
+    if (fetch_policies(cli, &policies, err) < 0 || cli_get(cli, "/v1/power", &doc, err) < 0)
         return cli_failed(err);
-    _cleanup_(model_freep) struct model *m = standby_fetch_cluster_snapshot(cli);
-    if (m == NULL) {
-        err_set(err, ERR_UNAVAILABLE, "the leader has sent no snapshot; try: skein status");
-        return cli_failed(err);
-    }
-    _cleanup_json_ json_t *in_test = wake_tests_list_interrupted(cli);
     bool enabled = false;
     JSON_EACH_MEMBER (name, mode, policies)
         enabled = enabled || text_is(json_string_value(mode), "auto");
-    _cleanup_json_ json_t *doc =
-        json_pack("{s:b, s:o?, s:O, s:[]}", "enabled", enabled, "paused_until",
-                  fetch_pause_end(cli), "policies", policies, "hosts");
-    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
-        json_array_append_new(
-            json_at(doc, "hosts"),
-            json_pack("{s:s, s:s, s:i, s:o?, s:o?}", "host", h->name, "state",
-                      host_state_name(h->state), "vms", count_active_vms(m, h), "last_wake_proof",
-                      h->last_wake_proof > 0 ? canon_time((uint64_t)h->last_wake_proof) : NULL,
-                      "stays_awake", describe_obstacle(m, h, in_test)));
-    _cleanup_(freep) char *veto = standby_fetch_policy_veto(cli);
-    if (veto != NULL)
-        json_put_string(doc, "policy_veto", veto);
+    json_object_update_new(doc, json_pack("{s:b, s:o?, s:O}", "enabled", enabled, "paused_until",
+                                          fetch_pause_end(cli), "policies", policies));
+    JSON_EACH (host, json_at(doc, "hosts"))
+        json_object_set_new(host, "stays_awake", json_pack("s?", text_at(host, "awake.message")));
     cli_print_result(cli, doc, "Power saving is %s\n",
                      enabled ? "on." : "off. To switch it on, run: skein power enable");
     if (cli->format == CLI_JSON)
@@ -148,11 +106,11 @@ static CLI_PLAIN_COMMAND(cmd_power_status, (.name = "power status", .formats = C
                text_at(doc, "paused_until"));
     JSON_EACH_MEMBER (name, mode, policies)
         printf("Policy %s: %s\n", name, json_string_value(mode));
-    if (veto != NULL)
-        printf("At present, %s.\n", veto);
-    putchar('\n');
     text_tidy_json(&doc);
+    print_missed_night(json_at(doc, "missed_night"));
+    putchar('\n');
     table_print_all(stdout, columns, ARRAY_SIZE(columns), json_at(doc, "hosts"), false);
+    print_remedies(json_at(doc, "hosts"));
     return 0;
 }
 
@@ -261,6 +219,9 @@ static int plan_disabling(const struct steps *s, const struct disable_args *a, j
     *ret =
         json_pack("{s:b, s:O, s:O, s:o, s:b}", "dry_run", a->dry_run, "policies", policies, "wake",
                   sleepers, "restore", wake_tests_list_interrupted(s->cli), "reset_voters", resets);
+    const json_t *estimate =
+        json_find_object_by_string(json_at(config, "settings"), "key", ENERGY_ESTIMATE_KEY);
+    json_put_flag(*ret, "reset_estimate", json_path_equals(estimate, "source", "cluster"));
     return 0;
 }
 
@@ -277,6 +238,8 @@ static char *describe_changes(const json_t *changes)
                  json_string_value(host));
     if (json_path_is_true(changes, "reset_voters"))
         buf_adds(&text, "  - Return to the default number of voters.\n");
+    if (json_path_is_true(changes, "reset_estimate"))
+        buf_adds(&text, "  - Stop comparing the nights with the estimate.\n");
     return buf_take(&text);
 }
 
@@ -301,6 +264,9 @@ static int disable(const struct steps *s, const json_t *changes, struct err *err
     JSON_EACH (host, json_at(changes, "restore"))
         if (!steps_run(s, cmd_restore, json_pack("[s, s, O]", "restore", "--wait", host)))
             return err_set(err, ERR_UNAVAILABLE, "cannot restore %s", json_string_value(host));
+    if (json_path_is_true(changes, "reset_estimate") &&
+        !steps_run(s, cmd_config, json_pack("[s, s, s]", "config", "unset", ENERGY_ESTIMATE_KEY)))
+        return err_set(err, ERR_UNAVAILABLE, "cannot remove the setting " ENERGY_ESTIMATE_KEY);
     if (json_path_is_true(changes, "reset_voters") &&
         !steps_run(s, cmd_config, json_pack("[s, s, s]", "config", "unset", "raft.wanted")))
         return err_set(err, ERR_UNAVAILABLE, "cannot reset the number of voters");

@@ -1,6 +1,5 @@
-/* skein power enable: the estimate, the voters, the wake tests and the policy, in one command. */
+/* skein power enable: the voters, the wake tests and the policy, in one command. */
 #include <math.h>
-#include <unistd.h>
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
@@ -11,10 +10,11 @@
 #include "agent/ctl/policy/estimate.h"
 #include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/power/commands.h"
-#include "agent/ctl/power/forecast.h"
+#include "agent/ctl/power/enable_preview.h"
 #include "agent/ctl/power/local_disks.h"
 #include "agent/ctl/power/votes.h"
 #include "agent/ctl/power/wake_tests.h"
+#include "agent/ctl/setup/fleet.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "proto/base/clock.h"
@@ -30,27 +30,6 @@ struct enable_args {
     struct policy_params typed;
     const char *from, *to, *zone, *voters;
     bool copy_disks, dry_run, verbose;
-};
-
-struct enabling {
-    struct steps steps;
-    json_t *status;
-    json_t *settings; /* the NAME=VALUE texts to pass to the policy */
-    json_t *params;   /* the policy's resulting parameters, as far as they concern the schedule */
-    struct model *model;
-    int voters_now, voters;
-    json_t *disks;      /* from power_local_disks_list(), or NULL */
-    bool allows_copies; /* the user has agreed to copy them */
-    json_t *preferred;  /* from power_votes_choose() */
-    bool is_automatic;  /* the policy already is */
-    struct power_forecast forecast;
-    json_t *night; /* from estimate_night(); NULL if that has failed */
-    json_t *week;  /* from estimate_week(); likewise */
-    struct energy_price price;
-    bool lacks_bmcs; /* no host could enter standby without further BMCs, which `night` assumes */
-    json_t *pinned;  /* {HOST: why it cannot be emptied} */
-    struct wake_test_preview previewed; /* the sum over n_previewed hosts */
-    int n_previewed;
 };
 
 static void enabling_done(struct enabling *e)
@@ -108,15 +87,7 @@ static int prepare_policy(struct enabling *e, const struct enable_args *a, struc
     return 0;
 }
 
-/* ---- the estimate ---- */
-
-static bool has_host_without_driver(const struct model *m)
-{
-    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
-        if (h->state == HOST_UP && h->standby_allowed == TRI_UNKNOWN)
-            return true;
-    return false;
-}
+/* ---- the choices ---- */
 
 /* Directly after skein bmc add, the hosts have not reported their BMCs yet. */
 static int fetch_model(struct wait_loop *loop, struct err *err _unused_)
@@ -124,7 +95,7 @@ static int fetch_model(struct wait_loop *loop, struct err *err _unused_)
     struct enabling *e = loop->arg;
     model_free(e->model);
     e->model = standby_fetch_cluster_snapshot(e->steps.cli);
-    return e->model != NULL && !has_host_without_driver(e->model) ? WAIT_DONE : WAIT_PENDING;
+    return e->model != NULL && !enabling_lacks_drivers(e) ? WAIT_DONE : WAIT_PENDING;
 }
 
 static int fetch_cluster(struct enabling *e, struct err *err)
@@ -197,53 +168,81 @@ static void preview_tests(struct enabling *e)
     }
 }
 
-static int64_t scale_to_all_tests(const struct enabling *e, int64_t previewed)
-{
-    return sat_mul(previewed, e->forecast.untested) / MAX(e->n_previewed, 1);
-}
-
-static struct installation plan_installation(const struct enabling *e, int voters)
-{
-    return (struct installation){.voters = voters,
-                                 .witnesses =
-                                     MAX(e->voters_now - installed_count_voters(e->model), 0),
-                                 .repeats_tests = true,
-                                 .reserve_sleeps = sleeping_reserve_is_requested(e->params)};
-}
-
 static struct power_forecast forecast_with_voters(const struct enabling *e, int voters)
 {
-    const struct installation how = plan_installation(e, voters);
+    const struct installation how = enabling_plan_installation(e, voters);
     return power_forecast_compute(e->model, &how, e->model->limits.n_plus);
 }
 
-/* --yes does not answer this question, because copies take disk space and can take hours. */
-static void ask_about_local_disks(struct enabling *e, const struct enable_args *a)
+static bool has_host_with_driver(const struct model *m)
 {
-    e->voters_now = (int)json_array_size(json_at(e->status, "voters"));
-    const struct installation how = plan_installation(e, MIN(e->voters_now, INSTALLED_VOTERS));
-    e->disks = power_local_disks_list(e->model, &how);
-    e->allows_copies = a->copy_disks && power_local_disks_need_consent(e->model);
-    if (a->copy_disks && e->model->storage_local == STORAGE_LOCAL_STAY)
+    return FIND_BY_VALUE(m->hosts, m->n_hosts, standby_allowed, TRI_YES) != NULL;
+}
+
+static bool chooses_reserve(const struct enable_args *a)
+{
+    for (const char *const *text = a->typed.texts; *text != NULL; text++)
+        if (starts_with(*text, "reserve=") || starts_with(*text, POWER_POLICY ".reserve="))
+            return true;
+    return false;
+}
+
+/* If the answer is unknown, restarts may be affected. */
+static bool is_any_vm_protected(const struct cli *cli)
+{
+    _cleanup_json_ json_t *ha = fetch_optional(cli, "/v1/ha");
+    JSON_EACH (vm, json_at(ha, "vms"))
+        if (json_path_is_true(vm, "protected"))
+            return true;
+    return ha == NULL;
+}
+
+/* Without a host that has no vote, only a sleeping reserve saves anything. */
+static void propose_reserve(struct enabling *e, const struct enable_args *a)
+{
+    const struct model *m = e->model;
+    if (chooses_reserve(a) || sleeping_reserve_is_requested(e->params))
+        return;
+    if (m->n_hosts > INSTALLED_VOTERS || installed_count_voters(m) < m->n_hosts)
+        return;
+    e->proposes_reserve = true;
+    add_setting(e, "reserve", SLEEPING_RESERVE_VALUE);
+    json_put_string(e->params, "reserve", SLEEPING_RESERVE_VALUE);
+}
+
+static void propose_issuer(struct enabling *e)
+{
+    struct installation how = enabling_plan_installation(e, MIN(e->voters_now, INSTALLED_VOTERS));
+    how.copies_disks = power_local_disks_need_consent(e->model);
+    _cleanup_json_ json_t *reachable =
+        fleet_list_ssh_hosts(power_issuer_get_directory(e->steps.cli));
+    e->issuer = power_issuer_plan(e->model, &how, reachable);
+}
+
+/* Proposes copies of local disks only if no host can sleep without them. */
+static void propose_copies(struct enabling *e, const struct enable_args *a)
+{
+    struct model *m = e->model;
+    struct installation how = enabling_plan_installation(e, MIN(e->voters_now, INSTALLED_VOTERS));
+    how.adds_bmcs = !has_host_with_driver(m);
+    if (a->copy_disks && m->storage_local == STORAGE_LOCAL_STAY)
         steps_print(&e->steps, "--copy-disks has no effect while " STORAGE_LOCAL_KEY " is stay.\n");
-    if (e->disks != NULL) {
-        _cleanup_(freep) char *text = power_local_disks_describe(e->disks);
-        bool may_ask = !a->dry_run && !a->sign.yes && isatty(STDIN_FILENO);
-        steps_print(&e->steps, "%s\n", text);
-        if (!e->allows_copies && may_ask)
-            e->allows_copies = confirm("Copy these disks?");
-        else if (!e->allows_copies)
-            steps_print(&e->steps, "To allow that, add --copy-disks.\n");
+    e->disks = power_local_disks_list(m, &how);
+    if (power_local_disks_need_consent(m)) {
+        bool saves_without = power_forecast_any_host_sleeps(m, &how, m->limits.n_plus);
+        e->proposes_copies = !saves_without && !a->copy_disks && e->disks != NULL;
+        e->allows_copies = a->copy_disks || e->proposes_copies;
+        /* If copies would not help either, the refusal must not blame the disks. */
+        if (e->allows_copies || !saves_without)
+            m->storage_local = STORAGE_LOCAL_POWER;
     }
-    if (e->allows_copies)
-        e->model->storage_local = STORAGE_LOCAL_POWER;
-    e->steps.copies_disks = power_local_disks_are_copied(e->model);
+    e->steps.copies_disks = power_local_disks_are_copied(m);
 }
 
 /* More voters survive more failures, so their number falls only if that saves power. */
 static void choose_voters(struct enabling *e, const char *option)
 {
-    e->voters = e->voters_now = (int)json_array_size(json_at(e->status, "voters"));
+    e->voters = e->voters_now;
     e->forecast = forecast_with_voters(e, e->voters_now);
     int wanted = option != NULL ? option[0] - '0' : MIN(e->voters_now, INSTALLED_VOTERS);
     struct power_forecast fewer = forecast_with_voters(e, wanted);
@@ -252,162 +251,8 @@ static void choose_voters(struct enabling *e, const char *option)
         e->voters = wanted;
         e->forecast = fewer;
     }
-    const struct installation how = plan_installation(e, e->voters);
+    const struct installation how = enabling_plan_installation(e, e->voters);
     e->preferred = power_votes_choose(e->model, &how);
-}
-
-static void print_price_of_reserve(const struct steps *s, const struct power_forecast *f)
-{
-    if (f->slowest == NULL)
-        return;
-    _cleanup_(freep) char *delay =
-        sleeping_reserve_describe_delay(f->slowest->name, f->slowest->wake_seconds);
-    steps_print(s, "    %s\n", delay);
-}
-
-static void offer_sleeping_reserve(const struct enabling *e)
-{
-    struct installation how = plan_installation(e, MIN(e->voters, INSTALLED_VOTERS));
-    if (how.reserve_sleeps)
-        return;
-    how.reserve_sleeps = true;
-    struct power_forecast f = power_forecast_compute(e->model, &how, e->model->limits.n_plus);
-    if (f.asleep_idle <= e->forecast.asleep_idle)
-        return;
-    steps_print(&e->steps,
-                "With --param reserve=standby, %d of %d hosts could be in standby, and would wake "
-                "after a failure.\n",
-                f.asleep_idle, e->model->n_hosts);
-    print_price_of_reserve(&e->steps, &f);
-}
-
-static bool runs_every_night(const json_t *params)
-{
-    return text_is(text_or(params, "days", "mon-sun"), "mon-sun");
-}
-
-static const char *find_setting(const json_t *config, const char *key)
-{
-    return text_of(json_find_object_by_string(json_at(config, "settings"), "key", key), "value");
-}
-
-/* The estimate only informs, so its failure does not stop the command. */
-static void estimate_saving(struct enabling *e, const struct enable_args *a)
-{
-    static const char *const policies[] = {POWER_POLICY, NULL};
-    _cleanup_json_ json_t *config = fetch_optional(e->steps.cli, "/v1/config"), *snapshot = NULL;
-    const char *standby = find_setting(config, "energy.standby_watts");
-    const struct estimate_request request = {
-        .policies = policies,
-        .params = e->params,
-        .typed_params = a->typed.texts,
-        .standby_watts = standby[0] != '\0' ? strtod(standby, NULL) : ENERGY_STANDBY_WATTS};
-    struct installation how = plan_installation(e, e->voters);
-    struct err err = {0};
-    energy_parse_price(find_setting(config, "energy.price"), &e->price);
-    e->lacks_bmcs = how.adds_bmcs =
-        e->forecast.candidates == 0 && has_host_without_driver(e->model);
-    if (e->lacks_bmcs && a->voters == NULL)
-        how.voters = MIN(e->voters, INSTALLED_VOTERS);
-    if (cli_call(e->steps.cli, "/v1/snapshot", NULL, &snapshot, &err) == 0) {
-        estimate_assume_installed(snapshot, e->model, &how);
-        estimate_week(snapshot, &request, &e->week, &(struct err){0});
-        estimate_night(snapshot, &request, &e->night, &err);
-    }
-    if (e->night == NULL)
-        fprintf(stderr, "warning: cannot estimate the saving: %s\n", err.msg);
-}
-
-static void print_yearly_saving(const struct enabling *e)
-{
-    const struct steps *s = &e->steps;
-    double kwh = estimate_yearly_kwh(e->week);
-    if (kwh <= 0)
-        return;
-    steps_print(s, "With the hours in standby by day, a year saves about %.0f kWh", kwh);
-    if (e->price.per_kwh > 0)
-        steps_print(s, " (%.0f%s%s)", kwh * e->price.per_kwh,
-                    e->price.currency[0] != '\0' ? " " : "", e->price.currency);
-    steps_print(s, ".\n");
-    _cleanup_json_ json_t *surplus = estimate_list_surplus_hosts(e->week);
-    _cleanup_(freep) char *names = json_join(surplus, ", ");
-    if (json_array_size(surplus) > 0)
-        steps_print(
-            s,
-            "At this load, the VMs never need %s. Compared with switching a host off by hand,\n"
-            "Skein adds the wake-up after a failure or under load.\n",
-            names);
-}
-
-static void print_saving(const struct enabling *e)
-{
-    const struct steps *s = &e->steps;
-    double kwh = json_number_value(json_at(e->night, "kwh"));
-    if (e->night == NULL)
-        return;
-    steps_print(s, "Expected saving at the %s load: %lld W, or %.1f kWh each night",
-                json_path_is_true(e->night, "usual_load") ? "usual night" : "present",
-                (long long)number_at(e->night, "watts"), kwh);
-    if (json_path_is_true(e->night, "assumed"))
-        steps_print(s, ", assuming %d W for a host without a power sensor",
-                    ENERGY_ASSUMED_IDLE_WATTS);
-    steps_print(s, ".\n");
-    print_yearly_saving(e);
-    if (json_path_is_true(e->night, "too_short"))
-        steps_print(s, "This night is too short, because no host is emptied within last_start "
-                       "(default: 90 minutes) of its end.\n");
-}
-
-static void print_estimate(const struct enabling *e)
-{
-    const struct power_forecast *f = &e->forecast;
-    const struct steps *s = &e->steps;
-    steps_print(s, "Up to %d of %d hosts can be in standby at night, and %d at the present load.\n",
-                f->asleep_idle, e->model->n_hosts, f->asleep_now);
-    print_saving(e);
-    offer_sleeping_reserve(e);
-    steps_print(s, "\nChanges:\n");
-    if (e->voters != e->voters_now)
-        steps_print(s,
-                    "  - Use %d voters instead of %d, because voters stay awake. %d of them may "
-                    "then fail.\n",
-                    e->voters, e->voters_now, e->voters / 2);
-    if (e->allows_copies)
-        steps_print(s, "  - Set " STORAGE_LOCAL_KEY
-                       " to power, which lets drains and this policy copy "
-                       "local disks.\n");
-    _cleanup_(freep) char *preferred = json_join(e->preferred, ", ");
-    if (preferred[0] != '\0')
-        steps_print(s, "  - Give the votes to %s, which cost the least to keep awake.\n",
-                    preferred);
-    if (sleeping_reserve_is_requested(e->params)) {
-        steps_print(s, "  - Count hosts in standby towards the N+%lld reserve%s%s%s.\n",
-                    (long long)e->model->limits.n_plus, f->voter != NULL ? ", and let voter " : "",
-                    or_empty(f->voter), f->voter != NULL ? " sleep" : "");
-        print_price_of_reserve(s, f);
-    }
-    long long migrations = scale_to_all_tests(e, e->previewed.migrations);
-    if (f->untested > 0)
-        steps_print(s,
-                    "  - Test %d of the hosts%s, one at a time: drain, power off, "
-                    "power on, restore.\n"
-                    "    The tests take about %lld migration%s and %lld minutes.\n",
-                    f->untested, f->voter != NULL ? "" : " without a vote", migrations,
-                    migrations == 1 ? "" : "s",
-                    (long long)scale_to_all_tests(e, e->previewed.duration) / 60000);
-    steps_print(s, "  - Make " POWER_POLICY " automatic, ");
-    if (!is_nonempty(text_at(e->params, "windows")) && !runs_every_night(e->params))
-        steps_print(s, "on %s, ", text_of(e->params, "days"));
-    if (is_nonempty(text_at(e->params, "windows")))
-        steps_print(s, "during %s", text_of(e->params, "windows"));
-    else
-        steps_print(s, "from %s to %s", text_of(e->params, "from"), text_of(e->params, "to"));
-    steps_print(s, " (%s).\n", text_of(e->params, "zone"));
-    if (!json_path_is_true(e->params, "wake_all"))
-        steps_print(s, "    Hosts then stay off, also by day, until they are needed.\n");
-    if (f->untested > 0 && s->needs_approver)
-        steps_print(s,
-                    "Another user must approve the plans of each test, with skein plan approve.\n");
 }
 
 /* Returns a tested host that the leader keeps up at the moment, as for a backup, or NULL. Power
@@ -422,39 +267,6 @@ static const struct model_host *find_busy_host(const struct enabling *e)
             return h;
     }
     return NULL;
-}
-
-static int explain_no_saving(const struct enabling *e)
-{
-    if (e->lacks_bmcs && json_array_size(json_at(e->night, "hosts")) > 0) {
-        print_saving(e);
-        fputs("error: no host can enter standby yet, because the hosts have no BMC; see: skein bmc "
-              "add --help\n",
-              stderr);
-        return 1;
-    }
-    if (sleeping_reserve_is_requested(e->params))
-        e->model->limits.reserve = SLEEPING_RESERVE_VALUE;
-    _cleanup_(freep) char *why = standby_explain_why_no_host_qualifies(e->model);
-    offer_sleeping_reserve(e);
-    fflush(stdout);
-    if (e->forecast.candidates > 0)
-        fprintf(
-            stderr,
-            "error: no host can enter standby: the VMs and the N+%lld reserve need the memory or "
-            "vCPUs of all hosts\n",
-            (long long)e->model->limits.n_plus);
-    else
-        fprintf(stderr, "error: %s\n", or_empty(why));
-    for (int i = 0; i < e->model->n_hosts && sleeping_reserve_is_requested(e->params); i++) {
-        const struct model_host *h = &e->model->hosts[i];
-        if (h->reserve_obstacle != NULL)
-            fprintf(stderr, "%s cannot be a sleeping reserve, because %s\n", h->name,
-                    h->reserve_obstacle);
-    }
-    if (has_host_without_driver(e->model))
-        fputs("Some hosts have no BMC yet; see: skein bmc add --help\n", stderr);
-    return 1;
 }
 
 /* ---- the changes ---- */
@@ -531,7 +343,7 @@ static int test_hosts(const struct enabling *e, json_t *result, struct err *err)
         bool votes = json_find_object_by_string(json_at(status, "voters"), "host", h->name) != NULL;
         h->voter = votes ? TRI_YES : TRI_NO;
     }
-    struct installation how = plan_installation(e, e->voters);
+    struct installation how = enabling_plan_installation(e, e->voters);
     how.witnesses = e->voters - installed_count_voters(e->model);
     const char *voter = power_forecast_compute(e->model, &how, e->model->limits.n_plus).voter;
     if (!set_policy(e, e->is_automatic ? "auto" : "manual"))
@@ -545,6 +357,18 @@ static int make_policy_automatic(const struct enabling *e, struct err *err)
     return set_policy(e, "auto")
                ? 0
                : err_set(err, ERR_UNAVAILABLE, "cannot make the policy automatic");
+}
+
+/* The morning summary compares each night with it. */
+static void store_estimate(const struct enabling *e)
+{
+    double kwh = json_number_value(json_at(e->night, "kwh"));
+    if (kwh <= 0 || e->lacks_bmcs)
+        return;
+    if (!steps_run(&e->steps, cmd_config,
+                   json_pack("[s, s, s, o]", "config", "set", ENERGY_ESTIMATE_KEY,
+                             json_sprintf("%.2f", kwh))))
+        fputs("warning: the summary will not compare the saving with this estimate\n", stderr);
 }
 
 static bool has_tested_host(const struct enabling *e, const json_t *result)
@@ -568,6 +392,8 @@ static int apply(const struct enabling *e, json_t *result, struct err *err)
         !steps_run(&e->steps, cmd_config,
                    json_pack("[s, s, s, s]", "config", "set", STORAGE_LOCAL_KEY, "power")))
         return err_set(err, ERR_UNAVAILABLE, "cannot set " STORAGE_LOCAL_KEY);
+    if (power_issuer_hand_over(&e->steps, e->issuer, err) < 0)
+        return -(int)err->code;
     if (set_voters(e, err) < 0 || test_hosts(e, result, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) char *failed = json_join(json_at(result, "failed"), ", ");
@@ -576,6 +402,7 @@ static int apply(const struct enabling *e, json_t *result, struct err *err)
                        "no host has passed its wake test; try: skein power status");
     if (make_policy_automatic(e, err) < 0)
         return -(int)err->code;
+    store_estimate(e);
     json_put_flag(result, "enabled", true);
     steps_print(&e->steps, "\nPower saving is on. To follow it, run: skein power status\n");
     if (failed[0] != '\0')
@@ -596,32 +423,52 @@ static json_t *describe(const struct enabling *e, bool dry_run)
         (json_int_t)json_integer_at_path(e->night, "watts"), "watts_assumed",
         json_path_is_true(e->night, "assumed"), "night_kwh", json_at(e->night, "kwh"), "params",
         e->params, "pinned_hosts", e->pinned, "test_migrations",
-        (json_int_t)scale_to_all_tests(e, e->previewed.migrations), "test_seconds",
-        (json_int_t)scale_to_all_tests(e, e->previewed.duration) / 1000, "passed", "failed");
+        (json_int_t)enabling_scale_to_all_tests(e, e->previewed.migrations), "test_seconds",
+        (json_int_t)enabling_scale_to_all_tests(e, e->previewed.duration) / 1000, "passed",
+        "failed");
+}
+
+/* Copies take hours and disk space, and a sleeping reserve delays restarts, so --yes alone allows
+ * neither. Returns the options that a script must add, or NULL. */
+static const char *find_missing_consent(const struct enabling *e)
+{
+    bool delays_restarts = e->proposes_reserve && e->has_protected_vms;
+    if (delays_restarts && e->proposes_copies)
+        return "--copy-disks --param reserve=standby";
+    if (delays_restarts)
+        return "--param reserve=standby";
+    return e->proposes_copies ? "--copy-disks" : NULL;
 }
 
 /* Returns the exit status. */
 static int confirm_and_apply(const struct enabling *e, bool dry_run, json_t *result,
                              struct err *err)
 {
-    JSON_EACH_MEMBER (host, reason, e->pinned)
-        steps_print(&e->steps, "%s stays awake, because %s\n", host, json_string_value(reason));
     const struct model_host *busy = find_busy_host(e);
     if (e->forecast.asleep_idle == 0 && (busy == NULL || e->forecast.candidates > 0))
-        return explain_no_saving(e);
+        return enable_preview_explain_no_saving(e);
+    enable_preview_print_estimate(e);
     if (busy != NULL)
         steps_print(
             &e->steps,
             "The estimate omits hosts that must stay up now, such as %s; see: skein power status\n",
             busy->name);
-    _cleanup_(freep) char *veto = standby_fetch_policy_veto(e->steps.cli);
-    if (veto != NULL)
-        steps_print(&e->steps, "The estimate ignores policies. At present, %s.\n", veto);
-    print_estimate(e);
+    enable_preview_print_changes(e);
+
+    const char *missing = find_missing_consent(e);
+    if (dry_run && missing != NULL)
+        steps_print(&e->steps, "To run the command with --yes, add %s.\n", missing);
     if (dry_run)
         return 0;
-    int status =
-        sign_prompt_for_confirmation(e->steps.cli, &e->steps.sign, "Switch power saving on?");
+    if (e->steps.sign.yes && missing != NULL) {
+        err_set(err, ERR_DENIED, "--yes alone does not allow all of these changes; add %s",
+                missing);
+        return cli_failed(err);
+    }
+    _cleanup_(freep) char *question = e->forecast.voter != NULL && e->forecast.candidates == 1
+                                          ? xasprintf("Let %s sleep at night?", e->forecast.voter)
+                                          : xstrdup("Switch power saving on?");
+    int status = sign_prompt_for_confirmation(e->steps.cli, &e->steps.sign, question);
     if (status != 0 || apply(e, result, err) == 0)
         return status;
     status = cli_failed(err);
@@ -632,12 +479,15 @@ static int confirm_and_apply(const struct enabling *e, bool dry_run, json_t *res
 CLI_COMMAND(
     cmd_power_enable, struct enable_args, a, (.name = "power enable", .formats = CLI_JSON),
     "usage: skein power enable [--dry-run] [--from TIME] [--to TIME] [--zone ZONE] [OPTION]...\n\n"
-    "Switch power saving on. The command shows the expected saving and asks once. It then sets\n"
-    "the number of voters, tests that each other host powers off and returns, and makes the "
-    "policy\n"
+    "Switch power saving on. The command shows the expected saving and the changes, and asks "
+    "once.\n"
+    "It then tests that each spare host powers off and returns, and makes the policy\n"
     "night_consolidation automatic. VMs keep running. Requires the admin role.\n\n"
-    "With --param reserve=standby, hosts in standby count as the N+1 reserve, and one voter may\n"
-    "sleep. This lets a cluster of three hosts save power, but restarts then wait for a boot.\n\n"
+    "In a cluster of three hosts, one host sleeps, and wakes if another fails. The command sets\n"
+    "the parameter reserve=standby for that, which also lets a larger cluster spare one more "
+    "host.\n"
+    "Restarts of protected VMs then wait for a boot, so if you have any, --yes needs that "
+    "option.\n\n"
     "First describe the BMCs with skein bmc add. Run the command again to resume it, to test new\n"
     "hosts, or to change the hours. skein power disable is its opposite.\n\n",
     OPTION("--from TIME", a.from, "the start of the night (default: 22:00)"),
@@ -650,7 +500,7 @@ CLI_COMMAND(
     OPTION("--dry-run", a.dry_run, "show the saving and the changes, without changing anything"),
     OPTION("--verbose", a.verbose, "show each plan and migration"), SIGNING_OPTIONS(a.sign),
     EXAMPLES("  skein power enable --dry-run\n"
-             "  skein power enable --param reserve=standby\n"
+             "  skein power enable --yes --copy-disks --param reserve=standby\n"
              "  skein power enable --from 20:00 --to 06:00 --zone Europe/Berlin\n"))
 {
     if (a.voters != NULL && !consists_of(a.voters, "357", 1))
@@ -665,19 +515,24 @@ CLI_COMMAND(
     if (fetch_cluster(&e, err) < 0)
         return cli_failed(err);
     e.steps.needs_approver = !json_path_is_true(e.status, "one_person");
+    e.voters_now = (int)json_array_size(json_at(e.status, "voters"));
+    e.has_protected_vms = is_any_vm_protected(cli);
     keep_connected_voter_awake(&e);
-    ask_about_local_disks(&e, &a);
+    propose_reserve(&e, &a);
+    propose_issuer(&e);
+    propose_copies(&e, &a);
     preview_tests(&e);
     choose_voters(&e, a.voters);
     if (e.voters > e.voters_now)
         return cli_usage(cli,
                          "the cluster has %d voters; to add more, use skein config set raft.wanted",
                          e.voters_now);
-    estimate_saving(&e, &a);
+    enable_preview_estimate(&e, a.typed.texts, a.voters != NULL);
     _cleanup_json_ json_t *result = describe(&e, a.dry_run);
     json_object_set(result, "preferred_voters", e.preferred);
     if (e.disks != NULL)
         json_object_set(result, "local_disks", e.disks);
+    json_put_text(result, "new_issuer", e.issuer.to);
     json_put_text(result, "sleeping_voter", e.forecast.voter);
     status = confirm_and_apply(&e, a.dry_run, result, err);
     if (cli->format == CLI_JSON)

@@ -16,4 +16,8 @@ struct power_forecast {
 struct power_forecast power_forecast_compute(const struct model *m, const struct installation *how,
                                              int64_t n_plus);
 
+/* Returns true if any host could be emptied and enter standby, if the VMs used no CPU. */
+bool power_forecast_any_host_sleeps(const struct model *m, const struct installation *how,
+                                    int64_t n_plus);
+
 #endif

@@ -66,8 +66,7 @@ char *power_local_disks_describe(const json_t *disks)
 {
     _cleanup_(freep) char *names = json_join(json_at(disks, "hosts"), ", ");
     long long minutes = (long long)(json_integer_at_path(disks, "seconds") + 59) / 60;
-    return xasprintf("Local disks keep %s awake. Moving the VMs would copy up to %lld GiB once, "
-                     "which takes about %lld minute%s at the speed of the network.",
+    return xasprintf("Emptying %s copies up to %lld GiB the first time, in about %lld minute%s.",
                      names, (long long)json_integer_at_path(disks, "gib"), minutes,
                      minutes == 1 ? "" : "s");
 }

@@ -9,7 +9,7 @@
  * already decides the question. */
 json_t *power_local_disks_list(const struct model *m, const struct installation *how);
 
-/* Returns the sentences that describe such a list. To be freed. */
+/* Returns the sentence that describes such a list. To be freed. */
 char *power_local_disks_describe(const json_t *disks);
 
 /* Returns true if the policy may copy the local disk of any running VM. */

@@ -8,9 +8,11 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/progress_watch.h"
+#include "agent/ctl/common/saving.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/removal/bmc_forget.h"
 #include "agent/ctl/setup/fleet.h"
+#include "agent/ctl/setup/issuer_choice.h"
 #include "proto/base/suggest.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -30,6 +32,7 @@ struct removal {
     struct identity_dir dir;
     json_t *hosts;             /* owned: GET /v1/hosts */
     json_t *issuers;           /* owned: the names of the other issuers */
+    char *next_issuer;         /* owned; NULL: the issuer stays, or skein setup chooses */
     bool listed, alive;        /* as the cluster reports the host */
     bool issues, has_ssh;      /* it is an issuer; skein setup knows how to reach it */
     bool is_in_standby, wakes; /* wakes: the removal begins with a wake-up */
@@ -43,6 +46,7 @@ static void removal_done(struct removal *r)
     identity_dir_done(&r->dir);
     json_decref(r->hosts);
     json_decref(r->issuers);
+    free(r->next_issuer);
     buf_done(&r->active);
     buf_done(&r->shut_off);
 }
@@ -118,6 +122,17 @@ static int no_such_host(const struct removal *r, struct err *err)
                    SUGGEST(r->host, names, "; try: skein host list"));
 }
 
+static void choose_next_issuer(struct removal *r)
+{
+    if (!r->has_ssh || !fleet_is_issuer(r->directory, r->host))
+        return;
+    _cleanup_(model_freep) struct model *m = standby_fetch_cluster_snapshot(&r->cli);
+    _cleanup_json_ json_t *reachable = fleet_list_ssh_hosts(r->directory);
+    const char *name = m != NULL ? issuer_choose_successor(m, reachable, r->host) : NULL;
+    if (name != NULL)
+        r->next_issuer = xstrdup(name);
+}
+
 static int look_at_certificates(struct removal *r, struct err *err)
 {
     _cleanup_json_ json_t *issued = NULL;
@@ -135,6 +150,7 @@ static int look_at_certificates(struct removal *r, struct err *err)
             json_object_set_new(r->issuers, text_or(crt, "name", ""), json_true());
     }
     r->has_ssh = fleet_knows(r->directory, r->host);
+    choose_next_issuer(r);
     if (rc == 0 && !known && !r->listed)
         return no_such_host(r, err);
     return rc;
@@ -191,8 +207,9 @@ static void show_steps(const struct removal *r)
         printf("  %s its %sVMs: %s\n", r->abandon ? "abandon" : "migrate",
                r->alive ? "shut-off " : "", r->shut_off.data);
     if (r->issues && r->has_ssh)
-        printf("  make another host the certificate issuer, which restarts the agents and libvirt "
-               "daemons (VMs keep running)\n");
+        printf("  make %s the certificate issuer, which restarts the agents and libvirt "
+               "daemons (VMs keep running)\n",
+               r->next_issuer != NULL ? r->next_issuer : "another host");
     if (r->votes && r->replaceable)
         printf("  make another host a voter\n");
     if (r->votes && !r->replaceable)
@@ -320,6 +337,7 @@ static int hand_over_issuer(const struct removal *r, struct err *err)
     const struct fleet_options options = {.directory = r->directory,
                                           .consent = HOST_YES,
                                           .leaving = r->host,
+                                          .issuer = r->next_issuer,
                                           .staying = r->force ? NULL : json_at(r->hosts, "hosts")};
     puts("handing over the issuer role");
     fflush(stdout);

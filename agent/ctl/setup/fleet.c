@@ -192,7 +192,7 @@ static int check_all_reached(const struct fleet *f, struct err *err)
         return err_set(err, ERR_UNAVAILABLE, "ssh reaches no host that could become the issuer");
     JSON_EACH (host, f->options->staying) {
         const char *name = text_of(host, "name");
-        bool reached = strcmp(name, f->options->leaving) == 0;
+        bool reached = text_is(f->options->leaving, name);
         for (size_t i = 0; i < f->n; i++) {
             const json_t *facts = f->hosts[i].facts;
             reached = reached || (json_object_get(facts, "certificate") != NULL &&
@@ -247,7 +247,7 @@ static int carry_out(const struct ssh *ssh, struct fleet *f, struct ssh_task *ta
     }
     if (f->is_new)
         show_identity(f);
-    if (o->leaving == NULL)
+    if (o->leaving == NULL && o->issuer == NULL)
         show_all(f, tasks);
     if (o->consent == HOST_DRY_RUN)
         return 0;

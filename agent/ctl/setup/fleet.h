@@ -23,7 +23,8 @@ struct fleet_options {
     bool enables_ha, declines_ha; /* with neither, a new cluster's user is asked */
     enum host_consent consent;
     const char *leaving;   /* an issuer that is being removed, and that another host replaces */
-    const json_t *staying; /* with leaving: the list of GET /v1/hosts, which ssh must all reach */
+    const char *issuer;    /* the host that becomes the issuer, or NULL */
+    const json_t *staying; /* with either: the list of GET /v1/hosts, which ssh must all reach */
 };
 
 /* hosts: those that the fleet has already are added. */
@@ -46,6 +47,10 @@ int fleet_install_fence_agent(const char *package, const char *dependency, struc
 
 /* True if skein setup has recorded how ssh reaches this host. */
 bool fleet_knows(const char *directory, const char *host);
+/* Returns a new object whose keys are all such hosts. directory may be "". */
+json_t *fleet_list_ssh_hosts(const char *directory);
+/* Returns true if the other hosts' configuration names this host as their issuer. */
+bool fleet_is_issuer(const char *directory, const char *host);
 /* Removes the host from the list, so that skein setup leaves it alone. */
 int fleet_drop(const char *directory, const char *host, struct err *err);
 /* Undoes the host's setup and stops its agent. */

@@ -98,18 +98,24 @@ void fleet_leave_out(struct fleet *f, struct ssh_task *tasks)
     }
 }
 
+void fleet_retire_issuer(json_t *notes)
+{
+    const json_t *known = json_object_get(notes, "hosts");
+    const char *name = text_of(notes, "issuer");
+    if (json_object_get(known, name) == NULL)
+        return;
+    json_t *retired = json_put_array(notes, "retired_issuers");
+    _cleanup_(freep) char *by_address =
+        fleet_with_port(json_string_by_key(known, name), SETTINGS_ISSUER_PORT);
+    json_array_append_new(retired, json_string(by_address));
+    json_array_append_new(retired, json_sprintf("%s:" SETTINGS_ISSUER_PORT, name));
+}
+
 void fleet_forget_host(json_t *notes, const char *name)
 {
-    json_t *known = json_object_get(notes, "hosts");
-    if (strcmp(name, text_of(notes, "issuer")) == 0 && json_object_get(known, name) != NULL) {
-        /* The hosts' issuer.from must no longer name this host. */
-        json_t *retired = json_put_array(notes, "retired_issuers");
-        _cleanup_(freep) char *by_address =
-            fleet_with_port(json_string_by_key(known, name), SETTINGS_ISSUER_PORT);
-        json_array_append_new(retired, json_string(by_address));
-        json_array_append_new(retired, json_sprintf("%s:" SETTINGS_ISSUER_PORT, name));
-    }
-    json_object_del(known, name);
+    if (json_path_equals(notes, "issuer", name))
+        fleet_retire_issuer(notes);
+    json_object_del(json_object_get(notes, "hosts"), name);
 }
 
 /* Voters and issuer stay while any host does: the others' configuration names them. */

@@ -14,6 +14,24 @@ bool fleet_knows(const char *directory, const char *host)
            json_object_get(json_object_get(notes, "ssh"), host) != NULL;
 }
 
+json_t *fleet_list_ssh_hosts(const char *directory)
+{
+    _cleanup_json_ json_t *notes = NULL;
+    json_t *hosts = json_object();
+    struct err err;
+    if (directory[0] != '\0' && fleet_read_notes(directory, &notes, &err) == 0)
+        json_object_update(hosts, json_object_get(notes, "ssh"));
+    return hosts;
+}
+
+bool fleet_is_issuer(const char *directory, const char *host)
+{
+    _cleanup_json_ json_t *notes = NULL;
+    struct err err;
+    return fleet_read_notes(directory, &notes, &err) == 0 &&
+           json_path_equals(notes, "issuer", host);
+}
+
 /* Runs a command on a host of the list. *ret_out may be NULL. */
 static int run_on(const char *directory, const char *host, const char *command, char **ret_out,
                   struct err *err)

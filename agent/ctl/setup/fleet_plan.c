@@ -186,6 +186,12 @@ static struct fleet_host *find_issuer(const struct fleet *f, bool vacant)
 /* Records the issuer in the notes, and clears "member" of hosts that need new certificates. */
 static void choose_issuer(struct fleet *f)
 {
+    const char *wanted = f->options->issuer;
+    bool is_reached = wanted != NULL && FIND_BY_TEXT(f->hosts, f->n, name, wanted) != NULL;
+    if (is_reached && !json_path_equals(f->notes, "issuer", wanted)) {
+        fleet_retire_issuer(f->notes);
+        json_put_string(f->notes, "issuer", wanted);
+    }
     const char *name = text_of(f->notes, "issuer");
     struct fleet_host *named = FIND_BY_TEXT(f->hosts, f->n, name, name);
     bool vacant = name[0] != '\0' && named == NULL &&

@@ -77,6 +77,8 @@ void fleet_leave_out(struct fleet *f, struct ssh_task *tasks);
 /* These are members no more. */
 void fleet_forget(json_t *notes, const struct inventory *hosts);
 void fleet_forget_host(json_t *notes, const char *name);
+/* Records the issuer's addresses, which the hosts' issuer.from must no longer name. */
+void fleet_retire_issuer(json_t *notes);
 
 /* ---- fleet_packages.c ---- */
 

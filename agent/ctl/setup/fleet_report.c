@@ -151,7 +151,7 @@ int fleet_report(const struct ssh *ssh, const struct fleet *f, struct ssh_task *
     bool all = settles(ssh, f, &tasks[0]);
     _cleanup_json_ json_t *applied = json_object();
     int rc = all ? configure(ssh, f, &tasks[0], applied, err) : 0;
-    if (f->options->leaving == NULL) {
+    if (f->options->leaving == NULL && f->options->issuer == NULL) {
         ssh_all(ssh, "skein doctor -o json " HOST_SOCKET, tasks, f->n);
         show_findings(f, tasks, applied);
         ssh_all(ssh, "skein status " HOST_SOCKET, tasks, 1);

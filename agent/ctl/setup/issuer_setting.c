@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/base/err.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 
 /* The offset after the first match; 0: there is none. */
@@ -28,6 +29,17 @@ static size_t quoted_length(const char *text, const char *const *words, size_t n
     return 0;
 }
 
+/* The length of a setting "listen" at the start of text if its address is retired; otherwise 0. */
+static size_t retired_listen_length(const char *text, const char *const *retired, size_t n)
+{
+    if (!starts_with(text, "listen"))
+        return 0;
+    size_t key = strlen("listen");
+    key += strspn(text + key, " \t=:");
+    size_t value = quoted_length(text + key, retired, n);
+    return value > 0 ? key + value + strspn(text + key + value, " \t;,") : 0;
+}
+
 char *issuer_setting_update(const char *conf, const char *const *retired, size_t n_retired,
                             const char *from, const char *listen)
 {
@@ -43,6 +55,10 @@ char *issuer_setting_update(const char *conf, const char *const *retired, size_t
     if (listen != NULL && after(group, "^[^#/]*listen[ \t]*[=:]") == 0)
         buf_addf(&text, " listen = \"%s\";", listen);
     for (const char *p = group; *p != '\0';) {
+        if (listen == NULL)
+            p += retired_listen_length(p, retired, n_retired);
+        if (*p == '\0')
+            break;
         size_t len = quoted_length(p, retired, n_retired);
         if (len > 0)
             buf_addf(&text, "\"%s\"", from);

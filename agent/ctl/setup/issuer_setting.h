@@ -6,7 +6,7 @@
 #include <stddef.h>
 
 /* Replaces each retired HOST:PORT in the group with from. If listen is not NULL, adds it to a group
- * that has none. To be freed. */
+ * that has none. Otherwise, a host that listens on a retired address stops issuing. To be freed. */
 char *issuer_setting_update(const char *conf, const char *const *retired, size_t n_retired,
                             const char *from, const char *listen);
 

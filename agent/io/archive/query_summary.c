@@ -2,6 +2,7 @@
 #include <math.h>
 
 #include "agent/core/archive/saving.h"
+#include "agent/core/base/health.h"
 #include "agent/io/archive/alarms.h"
 #include "agent/io/archive/queries.h"
 #include "agent/io/http/query.h"
@@ -279,6 +280,24 @@ static json_t *summarize(struct archive *archive, const struct archive_request *
     return summary;
 }
 
+/* The alarm of the previous night lasts into this one, so only a new alarm counts. */
+static const char *find_cause_of_missed_night(const json_t *summary)
+{
+    JSON_EACH (alarm, json_at(summary, "alarms"))
+        if (json_path_equals(alarm, "code", health_check(CHECK_NOTHING_SAVED)->code) &&
+            time_at(alarm, "from") >= time_at(summary, "from"))
+            return text_at(alarm, "message");
+    return NULL;
+}
+
+static void compare_with_estimate(json_t *summary, const struct summary_settings *settings)
+{
+    json_t *saving = json_at(summary, "saving");
+    json_put_text(saving, "missed", find_cause_of_missed_night(summary));
+    if (settings->estimate_kwh > 0)
+        json_object_set_new(saving, "estimate_kwh", json_real(settings->estimate_kwh));
+}
+
 int archive_query_summary(struct archive *archive, const struct archive_request *request,
                           json_t **ret, struct err *err)
 {
@@ -296,6 +315,8 @@ int archive_query_summary(struct archive *archive, const struct archive_request 
     period.until = MIN(period.until, request->now + 1);
     *ret = summarize(archive, request, period);
     json_put_string(*ret, "period", name);
+    if (!text_is(name, "custom") || query_number(query, "night", 0) != 0)
+        compare_with_estimate(*ret, &request->settings);
     if (query_number(query, "plans", 0) != 0)
         json_object_set_new(*ret, "automatic_plans", count_automatic_plans(archive, period.until));
     return 0;

@@ -366,6 +366,7 @@ static const struct {
     {SUMMARY_NIGHT_KEY, "", summary_validate_setting},
     {SUMMARY_SEND_KEY, SUMMARY_SEND_DEFAULT, summary_validate_setting},
     {ENERGY_PRICE_KEY, "", summary_validate_setting},
+    {ENERGY_ESTIMATE_KEY, "0", summary_validate_setting},
     {ENERGY_STANDBY_KEY, ENERGY_STANDBY_DEFAULT, summary_validate_setting},
     {NETWORK_MOVABLE_KEY, "", network_validate_movable_setting},
     {NETWORK_ON_DEMAND_KEY, "", network_validate_on_demand_setting},

@@ -14,6 +14,7 @@
 #define EVERY_DAY 0x7f
 #define DAY_MINUTES 1440
 #define STANDBY_WATTS_MAX 1000
+#define ESTIMATE_KWH_MAX 1e6
 
 static bool parse_zone(const char *name, struct zone_rule *ret)
 {
@@ -80,6 +81,17 @@ static bool parse_standby_watts(const char *text, struct summary_settings *s)
     return *end == '\0' || strcasecmp(end, "W") == 0;
 }
 
+static bool parse_estimate(const char *text, struct summary_settings *s)
+{
+    char *end = NULL;
+    double kwh = strtod(text, &end);
+    if (end == text || !(kwh >= 0 && kwh <= ESTIMATE_KWH_MAX))
+        return false;
+    s->estimate_kwh = kwh;
+    end += strspn(end, " ");
+    return *end == '\0' || strcasecmp(end, "kWh") == 0;
+}
+
 static const struct setting {
     const char *key, *fallback;
     bool (*parse)(const char *text, struct summary_settings *s);
@@ -91,6 +103,7 @@ static const struct setting {
     {NOTICES_PLANS_KEY, NOTICES_PLANS_DEFAULT, parse_plans, "summary or each"},
     {ENERGY_PRICE_KEY, "0", parse_price, "the price of one kWh, such as \"0.30 EUR\""},
     {ENERGY_STANDBY_KEY, ENERGY_STANDBY_DEFAULT, parse_standby_watts, "0 to 1000 watts"},
+    {ENERGY_ESTIMATE_KEY, "0", parse_estimate, "the saving of one night, such as \"0.9 kWh\""},
 };
 
 static bool parse_trimmed(const struct setting *setting, const char *text,

@@ -26,6 +26,7 @@ struct summary_settings {
     double price;      /* of one kWh; 0: not set */
     char currency[16]; /* may be empty */
     milli standby_watts;
+    double estimate_kwh; /* of one night; 0: not set */
 };
 
 /* These three functions can load the time zone database, so call them only on the main thread. */

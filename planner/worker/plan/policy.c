@@ -1,4 +1,5 @@
 /* policy.c - handles a planning request that asks for a policy's plan. */
+#include "planner/worker/evaluate/awake_hosts.h"
 #include "planner/worker/evaluate/decision.h"
 #include "planner/worker/plan/parts.h"
 #include "planner/worker/plan/planning_priv.h"
@@ -26,6 +27,13 @@ static bool has_unmet_need(const struct evaluation *e)
     return e->triggered && e->result->n_actions == 0 && !e->result->must_rules_hold;
 }
 
+static bool is_saving_power(const json_t *decision)
+{
+    return json_path_equals(decision, "purpose", PURPOSE_POWER) &&
+           text_at(decision, "window_opens_at") == NULL &&
+           decision_parse_code(text_at(decision, "code")) != DECISION_OUTSIDE_SCHEDULE;
+}
+
 int planning_handle_policy_request(const struct planning *p, json_t **ret, struct err *err)
 {
     _cleanup_(evaluation_done) struct evaluation e = {
@@ -49,6 +57,9 @@ int planning_handle_policy_request(const struct planning *p, json_t **ret, struc
                                   json_at(answer, "manifest.guards")));
     json_object_set_new(json_object_get(answer, "health"), "decision",
                         evaluation_describe_decision(&e, json_at(answer, "manifest")));
+    if (is_saving_power(json_at(answer, "health.decision")))
+        json_object_set_new(json_object_get(answer, "health"), "awake",
+                            evaluation_explain_awake_hosts(&e));
     if (has_unmet_need(&e))
         json_object_set_new(json_object_get(answer, "health"), "unmet_need", json_true());
     json_object_set(answer, "log", e.policy.log);

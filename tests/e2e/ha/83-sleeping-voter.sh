@@ -73,7 +73,7 @@ virsh_on hv3 start files >/dev/null
 wait_until 10 shows hv1 '.vms == 1' status
 
 NIGHT=(--param "windows=mon-sun 00:00-24:00" --param last_start=0s)
-check "by default, three hosts save nothing" prints "reserve=standby" exits 1 lab exec hv1 skein power enable --dry-run
+check "a dry run needs no option" prints "Expected saving" lab exec hv1 skein power enable --dry-run
 check "a local disk needs consent" prints "add --copy-disks" \
     exits 1 admin_on hv1 power enable --param reserve=standby "${NIGHT[@]}"
 check "power saving is switched on, and states its price" prints "restarts wait" \

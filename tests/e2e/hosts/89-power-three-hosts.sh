@@ -33,7 +33,7 @@ settled() { plans 'all(.state != "ONGOING" and .state != "APPROVED")'; }
 hv3_is() { [ "$(world | jq -r '.hosts[2].power')" = "$1" ]; }
 wake_has_failed() { skein status -o json | jq -e 'any(.health[]; .code == "SKEIN_WAKE_FAILED")'; }
 hv3_in_status() { skein power status -o json | jq -e ".hosts[2] | $1"; }
-enable_saving() { skein power enable --yes --from 00:00 --to 23:59 --zone UTC --param reserve=standby $(as admin); }
+enable_saving() { skein power enable --yes --from 00:00 --to 23:59 --zone UTC $(as admin); }
 hv3_sleeps() { hv3_is standby && settled; }
 
 # The roster of a simulated cluster requires a second user for each plan.
@@ -65,7 +65,7 @@ mv "$SIM_FOLDER/broken" "$SIM_FOLDER/slow"
 check "the voter runs" wait_until 60 hv3_in_status '.state == "up"'
 check "power saving resumes" skein power resume $(as admin)
 check "Skein begins to repeat the wake test" wait_until 120 hv3_is standby
-check "skein power enable waits for that test" prints "let voter hv3 sleep" enable_saving
+check "skein power enable waits for that test" prints "Let hv3 sleep" enable_saving
 check "the finding ends" wait_until 20 fails wake_has_failed
 rm "$SIM_FOLDER/slow"
 

@@ -47,7 +47,7 @@ drilled() {
     while read -r plan; do plan_is "$plan" SUCCEEDED </dev/null || return 1; done <"$WORK/drills"
 }
 # shellcheck disable=SC2046
-check "the automation says why no host can sleep" prints "without a wake test" skein policy auto night_consolidation $(as admin)
+check "the automation says why no host can sleep" prints "has not passed a wake test" skein policy auto night_consolidation $(as admin)
 # shellcheck disable=SC2046
 check "and is ended again" skein policy manual night_consolidation $(as admin)
 check "drills are asked for, and approved" drill

@@ -271,7 +271,7 @@ static void refresh_night_summary(struct agent *a, struct moment now)
         r->notice_due = 0;
     } else if (is_due(&r->notice_due, now.mono, NOTICE_REFRESH_MS)) {
         _cleanup_(freep) char *period =
-            xasprintf("from=%lld&until=%lld&plans=1", (long long)from, (long long)until);
+            xasprintf("from=%lld&until=%lld&plans=1&night=1", (long long)from, (long long)until);
         agent_archive_refresh(a, archive_query_summary, period, &r->night_summary);
     }
 }

@@ -63,6 +63,10 @@ static void the_issuer_setting_changes_and_nothing_else(void **state _unused_)
                 "new:7444",
                 "issuer:\n{ listen = \"new:7444\";\n  # listen = \"\";\n  from = [ \"new:7444\", "
                 "\"hv11:7444\" ];\n};\n");
+    expect_conf("issuer = { listen = \"10.0.0.1:7444\"; from = [ \"10.0.0.1:7444\" ]; };\n", NULL,
+                "issuer = { from = [ \"new:7444\" ]; };\n");
+    expect_conf("issuer = { listen = \"own:7444\"; };\n", NULL,
+                "issuer = { listen = \"own:7444\"; };\n");
     expect_conf("host = \"a\";\n", NULL, "host = \"a\";\n");
     expect_conf("host = \"a\";\n", "new:7444",
                 "host = \"a\";\n\nissuer = { listen = \"new:7444\"; from = [ \"new:7444\" ]; };\n");

@@ -15,6 +15,7 @@
 #include "agent/core/needs/wake_duty.h"
 #include "agent/core/planning/departure.h"
 #include "agent/core/planning/exported.h"
+#include "agent/core/planning/missed_night.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/placement.h"
 #include "agent/core/planning/schedules.h"
@@ -287,6 +288,27 @@ struct driver *leader_get_driver(const struct leader *d _unused_)
 
 void planning_add_policy_memory(const struct planning *d _unused_, json_t *snapshot _unused_)
 {
+}
+
+const json_t *missed_night_find_last(const struct planning *planning _unused_)
+{
+    return NULL;
+}
+
+void awake_hosts_init(struct awake_hosts *a, const struct planning *planning _unused_,
+                      const struct step *s _unused_, const struct state *state _unused_)
+{
+    *a = (struct awake_hosts){0};
+}
+
+void awake_hosts_done(struct awake_hosts *a _unused_)
+{
+}
+
+json_t *awake_hosts_explain(const struct awake_hosts *a _unused_, const char *host _unused_,
+                            json_t *obstacle)
+{
+    return obstacle;
 }
 
 struct fleet_model *planning_export_fleet(const struct planning *d _unused_, struct step *s,

@@ -1,0 +1,86 @@
+#include "agent/core/api/power.h"
+
+#include "agent/core/planning/exported.h"
+#include "agent/core/planning/missed_night.h"
+#include "planner/core/constraints/sleeping_reserve.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
+#include "proto/wake_test.h"
+
+/* Only skein power enable restores the host and its VMs after the drain of a wake test. */
+static json_t *find_unfinished_test(const struct state *state, const char *host)
+{
+    const Skein__HostAdmin *order = admin_host(state_admin(state), host);
+    if (order == NULL || order->vote == NULL ||
+        !starts_with(or_empty(order->vote->reason), WAKE_TEST_DRAIN_REASON))
+        return NULL;
+    if (order->state == SKEIN__HOST_STATE__HOST_UP && order->n_departures == 0)
+        return NULL;
+    return awake_reason_advise(awake_reason_new(AWAKE_UNTESTED, "its wake test has not finished"),
+                               "resume the test", "skein power enable");
+}
+
+/* Returns a new reference, or NULL if the host is not known to run. */
+static json_t *explain(const struct api_context *c, const struct awake_hosts *awake,
+                       const struct model *m, int host)
+{
+    const struct model_host *h = &m->hosts[host];
+    if (h->state == HOST_STANDBY || h->state == HOST_OFFLINE)
+        return NULL;
+    _cleanup_json_ json_t *obstacle = find_unfinished_test(c->state, h->name);
+    if (obstacle == NULL)
+        obstacle = awake_find_obstacle(m, host);
+    return json_incref(awake_hosts_explain(awake, h->name, obstacle));
+}
+
+/* Shut-off VMs keep no host awake, and skein host list does not count them either. */
+static int count_active_vms(const struct model *m, const struct model_host *h)
+{
+    int n = 0;
+    for (int i = 0; i < h->n_vms; i++)
+        n += vm_takes_resources(&m->vms[h->vms[i]]);
+    return n;
+}
+
+int api_show_power(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
+                   struct err *err)
+{
+    const struct planning *planning = leader_get_planning(c->duty);
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet =
+        planning_export_fleet(planning, c->step, c->view, c->state, NULL);
+    _cleanup_(model_freep) struct model *m = NULL;
+    if (model_from_fleet(fleet, &m, err) < 0)
+        return -(int)err->code;
+    sleeping_reserve_mark_spare_voter(m);
+
+    _cleanup_(awake_hosts_done) struct awake_hosts awake;
+    awake_hosts_init(&awake, planning, c->step, c->state);
+    json_t *hosts = json_array();
+    for (int i = 0; i < m->n_hosts; i++) {
+        const struct model_host *h = &m->hosts[i];
+        json_t *proof = h->last_wake_proof > 0 ? canon_time((uint64_t)h->last_wake_proof) : NULL;
+        json_array_append_new(hosts, json_pack("{s:s, s:s, s:i, s:o?, s:o?}", "host", h->name,
+                                               "state", host_state_name(h->state), "vms",
+                                               count_active_vms(m, h), "last_wake_proof", proof,
+                                               "awake", explain(c, &awake, m, i)));
+    }
+    *ret = json_pack("{s:o, s:o?}", "hosts", hosts, "missed_night",
+                     json_deep_copy(missed_night_find_last(planning)));
+    return 0;
+}
+
+void api_add_missed_night_finding(const struct api_context *c, json_t *health)
+{
+    const json_t *cause = missed_night_find_last(leader_get_planning(c->duty));
+    if (cause == NULL)
+        return;
+    const char *host = text_of(cause, "host");
+    json_t *finding =
+        health_finding(CHECK_NOTHING_SAVED, host,
+                       json_sprintf("%s stayed awake for most of the night, because %s", host,
+                                    text_of(cause, "message")));
+    /* The remedy for a delay is of no use after its end. */
+    if (text_at(cause, "remedy") != NULL && text_at(cause, "until") == NULL)
+        json_object_set_new(finding, "remedy", json_string(text_of(cause, "remedy")));
+    json_array_append_new(health, finding);
+}

@@ -1,0 +1,121 @@
+#include "agent/ctl/power/issuer.h"
+
+#include <unistd.h>
+
+#include "agent/ctl/common/context.h"
+#include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/fetch.h"
+#include "agent/ctl/common/wait_loop.h"
+#include "agent/ctl/power/forecast.h"
+#include "agent/ctl/setup/fleet.h"
+#include "agent/ctl/setup/issuer_choice.h"
+#include "planner/core/awake.h"
+#include "proto/base/fd.h"
+#include "proto/base/texts.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
+
+#define REPORT_TIMEOUT_MS 180000 /* the agents restart, and elect a leader */
+
+static void assume_move(struct model *m, int from, int to)
+{
+    m->hosts[from].standby_allowed = TRI_YES;
+    m->hosts[from].stays_awake = NULL;
+    if (m->hosts[to].standby_allowed != TRI_YES)
+        return;
+    m->hosts[to].standby_allowed = TRI_NO;
+    m->hosts[to].stays_awake = AWAKE_ISSUER_DUTY;
+}
+
+struct power_issuer_move power_issuer_plan(struct model *m, const struct installation *how,
+                                           const json_t *reachable)
+{
+    for (int from = 0; from < m->n_hosts; from++) {
+        const struct model_host *issuer = &m->hosts[from];
+        if (!text_is(issuer->stays_awake, AWAKE_ISSUER_DUTY))
+            continue;
+        bool is_preferred = text_is(model_tag(&issuer->tags, "standby"), "prefer");
+        if (!is_preferred && power_forecast_any_host_sleeps(m, how, m->limits.n_plus))
+            continue;
+        const char *successor = issuer_choose_successor(m, reachable, issuer->name);
+        if (successor == NULL || json_object_get(reachable, issuer->name) == NULL)
+            continue;
+
+        struct model after = *m;
+        _cleanup_(freep) struct model_host *hosts =
+            xmemdup(m->hosts, (size_t)m->n_hosts * sizeof *hosts);
+        after.hosts = hosts;
+        assume_move(&after, from, model_find_host(m, successor));
+        if (!power_forecast_any_host_sleeps(&after, how, m->limits.n_plus))
+            continue;
+        assume_move(m, from, model_find_host(m, successor));
+        return (struct power_issuer_move){issuer->name, successor};
+    }
+    return (struct power_issuer_move){0};
+}
+
+const char *power_issuer_get_directory(const struct cli *cli)
+{
+    return cli->context != NULL ? text_of(cli->context->doc, "identity_directory") : "";
+}
+
+/* With -o json, the setup's progress must not reach the standard output. */
+static int run_setup(const struct steps *s, const struct fleet_options *options, struct err *err)
+{
+    _cleanup_(inventory_done) struct inventory none = {0};
+    fflush(stdout);
+    _cleanup_(closep) int saved = dup(STDOUT_FILENO);
+    if (saved < 0)
+        return err_set(err, ERR_IO, "cannot redirect the output: %m");
+    dup2(fileno(steps_output(s)), STDOUT_FILENO);
+    int rc = fleet_setup(&none, options, err);
+    fflush(stdout);
+    dup2(saved, STDOUT_FILENO);
+    return rc;
+}
+
+/* A cluster-wide issuer.from overrides the agent.conf files, which now name the new issuer. */
+static int unset_cluster_setting(const struct steps *s, struct err *err)
+{
+    _cleanup_json_ json_t *config = NULL;
+    if (steps_fetch(s, "/v1/config", &config, err) < 0)
+        return -(int)err->code;
+    const json_t *setting =
+        json_find_object_by_string(json_at(config, "settings"), "key", "issuer.from");
+    if (!json_path_equals(setting, "source", "cluster"))
+        return 0;
+    if (!steps_run(s, cmd_config, json_pack("[s, s, s]", "config", "unset", "issuer.from")))
+        return err_set(err, ERR_UNAVAILABLE, "cannot remove the setting issuer.from");
+    return 0;
+}
+
+static bool has_lost_duty(const json_t *snapshot, const void *name)
+{
+    const json_t *host = json_find_object_by_string(json_at(snapshot, "hosts"), "name", name);
+    JSON_EACH (other, json_at(snapshot, "hosts"))
+        if (json_path_equals(other, "state", "unknown"))
+            return false;
+    return json_path_equals(host, "state", "up") &&
+           !json_path_equals(host, "power.stays_awake", AWAKE_ISSUER_DUTY);
+}
+
+int power_issuer_hand_over(const struct steps *s, struct power_issuer_move move, struct err *err)
+{
+    _cleanup_json_ json_t *hosts = NULL;
+    if (move.to == NULL)
+        return 0;
+    steps_print(s, "==> Moving the certificate issuer to %s\n", move.to);
+    if (steps_fetch(s, "/v1/hosts?fields=name", &hosts, err) < 0)
+        return -(int)err->code;
+    const struct fleet_options options = {.directory = power_issuer_get_directory(s->cli),
+                                          .consent = HOST_YES,
+                                          .issuer = move.to,
+                                          .staying = json_at(hosts, "hosts")};
+    if (run_setup(s, &options, err) < 0 || unset_cluster_setting(s, err) < 0)
+        return -(int)err->code;
+    const struct wait_loop loop = {.limit = REPORT_TIMEOUT_MS};
+    if (wait_for_response(loop, s->cli, "/v1/snapshot?fields=hosts", has_lost_duty, move.from, NULL,
+                          err) < 0)
+        return err_wrap(err, "%s still issues certificates", move.from);
+    return 0;
+}
