@@ -109,7 +109,7 @@ static void add_plan(struct awake_hosts *a, const struct plan *p)
         else
             reason = awake_reason_advise(
                 awake_reason_new(AWAKE_PLAN_APPROVED,
-                                 "plan %s, which puts it into standby, has not finished", id),
+                                 "plan %s, which puts it into standby, is under way", id),
                 "follow the plan", SHELL("skein why %s", id));
         add_for_host(a, item->move->to, reason);
     }
