@@ -29,12 +29,14 @@ attach() {                                                                 # VM 
     virsh_on hv1 "attach-disk $1 $IMAGES/$2 $3 --subdriver qcow2 --persistent; pool-refresh local"
 }
 has_disk() { skein_on hv1 vm list -o json | jq -e --arg vm "$1" 'any(.vms[]; .name == $vm and .local_disk_mib > 0)'; }
-loses_copy() { # VM FILE COMMAND
-    lab guest add "$1" --host hv1 --memory 64 --disk none
+is_migrating() { virsh_on hv1 domjobinfo "$1" | has 'Data processed.*MiB'; }
+loses_copy() { # VM FILE COMMAND [OPTION OF THE GUEST...]
+    lab guest add "$1" --host hv1 --memory 64 --disk none "${@:4}"
     attach "$1" "$2" vda 16
     wait_until 30 has_disk "$1"
     lab link hv1 16mbit --net migration
     start --copy-storage "$1" hv2
+    wait_until 90 is_migrating "$1"
     wait_until 60 has_data hv2 "$2"
     lab agent stop hv1
     on hv2 "$3"
@@ -63,3 +65,10 @@ sleep 25 # the source looks every 10 s
 check "a start on the blank image is no success" prints NEEDS_OPERATOR skein_on hv1 plan show "$(plan)"
 check "a user acknowledges the loss" skein_on hv1 plan cancel --yes "$(plan)" $(as operator)
 check "which ends the need for an operator" wait_until 60 fails prints SKEIN_NEEDS_OPERATOR skein_on hv1 status
+
+skein_on hv1 config set storage.keep_copies on $(as admin) >/dev/null
+lists_leftover() { skein_on hv1 leftovers | has "$1"; }
+check "a VM that moves by difference switches over to a deleted copy" loses_copy erp third "rm third" --wset 40
+check "its overlay is a leftover like its disk" wait_until 30 lists_leftover "third.skein-overlay.qcow2.*last writes"
+check "and both together have the data" is_whole hv1 third.skein-overlay.qcow2
+check "no finding calls for a merge" omits SKEIN_OVERLAY_LEFT skein_on hv1 status

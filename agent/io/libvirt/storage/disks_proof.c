@@ -193,7 +193,7 @@ bool disks_proof_judge_original(const Skein__CopyProof *proof, const char *name,
 
 /* Only the originals that remain in progress become obsolete. */
 static int judge_originals(const struct hv_move *move, const Skein__CopyProof *proof,
-                           struct err *err)
+                           bool is_defined_here, struct err *err)
 {
     size_t n;
     if (leftovers_lock(err) < 0)
@@ -204,13 +204,15 @@ static int judge_originals(const struct hv_move *move, const Skein__CopyProof *p
         if (!is_undecided_original(r, move->uuid))
             continue;
         if (disks_proof_judge_original(proof, r->path, r)) {
-            rc = overlay_retire(r->path, err);
+            rc = overlay_retire(r->path, true, err);
             continue;
         }
         if (file_record_is_kept_for_site(r)) /* a release has checks of its own */
             continue;
         r->in_progress = false;
         rc = file_record_put(r, err);
+        if (rc == 0 && !is_defined_here) /* otherwise, the definition still names the overlay */
+            rc = overlay_retire(r->path, false, err);
     }
     leftovers_unlock();
     return rc;
@@ -230,7 +232,7 @@ int libvirt_take_proof(struct hypervisor *hv, const struct hv_move *move,
         return -(int)err->code;
     if (here.present && here.state != SKEIN__VM_STATE__VM_STOPPED)
         return err_set(err, ERR_CONFLICT, "VM %s is still active on this host", move->vm);
-    if (judge_originals(move, proof, err) < 0)
+    if (judge_originals(move, proof, here.present, err) < 0)
         return -(int)err->code;
     return disks_left(call.conn, move, err);
 }

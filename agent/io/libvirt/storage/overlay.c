@@ -231,6 +231,18 @@ static int delete_unused(virConnectPtr conn, const struct file_record *record, s
     return 0;
 }
 
+/* A file also disappears if its file system is only unmounted. */
+static bool was_deleted(virConnectPtr conn, const struct file_record *record)
+{
+    _cleanup_(host_pools_done) struct host_pools pools = {0};
+    if (file_record_state(record, NULL) != FILE_GONE || !files_is_gone(record->path))
+        return false;
+    if (host_pools_read(conn, &pools, &(struct err){0}) < 0)
+        return false;
+    const struct host_pool *pool = leftovers_pool_of(&pools, record->path);
+    return pool != NULL && pool->fault == NULL;
+}
+
 /* Returns 0 if the overlay is gone, and 1 if it is being merged. An error says why it remains. */
 static int take_step(virConnectPtr conn, const char *path, struct err *err)
 {
@@ -238,8 +250,7 @@ static int take_step(virConnectPtr conn, const char *path, struct err *err)
     struct file_record record;
     if (!get_record(path, &record))
         return 0;
-    if (file_record_state(&record, NULL) == FILE_GONE && files_is_gone(record.path) &&
-        !files_is_gone(record.copy)) { /* otherwise, its file system may only be unmounted */
+    if (was_deleted(conn, &record)) {
         file_record_forget(path);
         return 0;
     }
@@ -287,13 +298,18 @@ static int close_record(struct libvirt *lv, const char *path, struct err *err)
     return rc;
 }
 
-int overlay_retire(const char *disk, struct err *err)
+int overlay_retire(const char *disk, bool is_proven, struct err *err)
 {
     struct file_record record;
     _cleanup_(freep) char *path = xasprintf("%s" OVERLAY_SUFFIX, disk);
-    if (!get_record(path, &record) || !record.in_progress)
+    if (!get_record(path, &record) || (is_proven && !record.in_progress))
         return 0;
     record.kind = FILE_KIND_OLD_DISK;
+    if (!is_proven) {
+        record.in_progress = false;
+        snprintf(record.keep, sizeof record.keep,
+                 "it is an overlay with the old disk's last writes before the move");
+    }
     return file_record_put(&record, err);
 }
 

@@ -2,8 +2,8 @@
  * (migration/difference.h). Without it, the disk lacks those writes.
  *
  * An overlay is recorded before libvirt uses it (host/storage/file_records.h), and ends in one of
- * two ways. If the VM has moved, the proof that makes the disk obsolete covers the overlay too.
- * Otherwise it is merged:
+ * two ways. If the VM has moved, the overlay shares the disk's fate: the proof makes both obsolete,
+ * and without it both are leftovers. Otherwise it is merged:
  *
  * | The VM                                            | Step                                      |
  * |---------------------------------------------------|-------------------------------------------|
@@ -33,8 +33,9 @@ int overlay_check_none(const char *uuid, struct err *err);
 /* Removes the overlays of moves in progress from the chains, as if the VM used its disks. */
 void overlay_hide(struct disk_chains *chains);
 
-/* The disk's copy is proven, so its overlay, if any, becomes an original like the disk. */
-int overlay_retire(const char *disk, struct err *err);
+/* The VM has left, so the disk's overlay, if any, becomes an original like the disk. Unless the
+ * copy is proven, it is never deleted. */
+int overlay_retire(const char *disk, bool is_proven, struct err *err);
 
 /* Ends the VM's move. If the VM has stayed, this merges its overlays as far as possible, and blocks
  * meanwhile. overlay_scan() takes over what remains. */
