@@ -12,6 +12,9 @@
 /* A host's offer while it saves a kept disk of the VM with this UUID under another name. */
 #define DISK_SAVING_OFFER "saving:%s"
 
+/* The value of DiskImage.unsupported if the image does not exist. */
+#define DISK_MISSING_FILE "a missing image file"
+
 /* The largest read-only file that a live copy transfers, and that the source deletes afterwards. A
  * larger one is probably installation media, which do not belong to one VM. */
 #define DISK_SENT_FILE_MAX (UINT64_C(256) << 20)

@@ -120,6 +120,10 @@ static int check_supported(const struct disk_move *move, const Skein__DiskImage 
                            "--copy-storage=all");
     if (feature == NULL)
         return 0;
+    if (text_is(feature, DISK_MISSING_FILE))
+        return disk_refuse(err, FIT_DISK_UNSUPPORTED, move, disk,
+                           "its file does not exist on the VM's host; mount the file system of its "
+                           "pool (see skein status), or restore the file");
     return disk_refuse(err, FIT_DISK_UNSUPPORTED, move, disk,
                        "Skein does not copy a disk with %s; move the disk by hand", feature);
 }

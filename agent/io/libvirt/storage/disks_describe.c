@@ -1,7 +1,9 @@
 /* disks_describe.c - describes every layer of a VM's disks, from the definition and from
  * the image headers. */
+#include <errno.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "agent/core/storage/verbatim.h"
 #include "agent/io/definition/xml_priv.h"
@@ -188,8 +190,11 @@ static void describe_top(const struct context *c, const struct disk_chain *chain
     if (strcmp(top->format, "raw") != 0 && strcmp(top->format, "qcow2") != 0)
         set_unsupported(&disk->unsupported, "a format other than raw or qcow2");
     /* The old file is never deleted if it is a device or on shared storage. */
-    if (!image->readable && !disk->device && !disk->shared)
+    if (!image->readable && !disk->device && !disk->shared) {
+        if (top->path != NULL && access(top->path, F_OK) < 0 && errno == ENOENT)
+            set_unsupported(&disk->unsupported, DISK_MISSING_FILE);
         set_unsupported(&disk->unsupported, "an image file that the agent cannot read");
+    }
     if (top->kind == DISK_VOLUME)
         set_unsupported(&disk->unsupported_in_pool_move, "a source of type 'volume'");
     if (disk->shareable)

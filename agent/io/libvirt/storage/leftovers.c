@@ -478,9 +478,11 @@ static const char *why_kept(const struct observation *o, const struct file_recor
         return "the file existed before the migration, and may hold an incomplete copy";
     if (!r->obsolete)
         return "this host cannot confirm that a newer copy of the file exists";
-    return leftovers_pool_of(o->pools, r->path) == NULL
-               ? "the file is not in a storage pool"
-               : "the file is in use, or libvirt could not delete it";
+    if (leftovers_pool_of(o->pools, r->path) == NULL)
+        return "the file is not in a storage pool";
+    if (clock_wall() - r->obsolete_since < RETRY_WINDOW)
+        return "the file is still in use or its pool is busy; Skein tries again by itself";
+    return "the file is in use, or libvirt could not delete it";
 }
 
 static void report_leftover(const struct observation *o, const struct file_record *r)
