@@ -76,7 +76,7 @@ NIGHT=(--param "windows=mon-sun 00:00-24:00" --param last_start=0s)
 check "a dry run needs no option" prints "Expected saving" lab exec hv1 skein power enable --dry-run
 check "a local disk needs consent" prints "add --copy-disks" \
     exits 1 admin_on hv1 power enable --param reserve=standby "${NIGHT[@]}"
-check "power saving is switched on, and states its price" prints "restarts wait" \
+check "power saving is switched on" prints "Let hv3 sleep, and wake it if another host fails" \
     admin_on hv1 power enable --param reserve=standby --copy-disks "${NIGHT[@]}"
 check "the policy puts a voter into standby" wait_until 60 voter_sleeps
 
