@@ -38,11 +38,11 @@ def make_vms(rnd: random.Random, storage: str) -> list[Json]:
 
 def make_snapshot(vms: list[Json], budget_gib: int | None) -> Json:
     pools = [{"name": "nfs", "shared": True}, {"name": "images", "shared": False, "free_mib": 2000000}]
-    hosts = [{"name": f"hv{i + 1}", "state": "up", "migration_mbps": 1000, "memory": {"total_mib": 131072}, "storage": pools,
-              "cpu": {"cores": CORES, "overcommit": 4, "used_cores": 1.6}} for i in range(HOSTS)]
+    hosts = [{"name": f"hv{i + 1}", "state": "up", "migration_mbps": 1000, "memory": {"total_mib": 131072},
+              "storage": pools, "cpu": {"cores": CORES, "overcommit": 4, "used_cores": 1.6}} for i in range(HOSTS)]
     limits = {} if budget_gib is None else {"write_budget_gib": budget_gib}
-    return {"schema": "skein.snapshot/1", "taken_at": "2027-01-01T00:00:00Z", "storage_local": "power", "limits": limits,
-            "hosts": hosts, "vms": vms}
+    return {"schema": "skein.snapshot/1", "taken_at": "2027-01-01T00:00:00Z", "storage_local": "power",
+            "limits": limits, "hosts": hosts, "vms": vms}
 
 
 def make_load(rnd: random.Random, vms: list[Json], days: int) -> str:
@@ -62,9 +62,10 @@ def survey(args: argparse.Namespace, storage: str) -> Json:
     with tempfile.NamedTemporaryFile("w", suffix=".csv") as load:
         load.write(make_load(rnd, vms, args.days))
         load.flush()
-        done = subprocess.run([args.skein, "survey", "--snapshot", "-", "--trace", load.name, "--zone", "UTC", "-o", "advice",
-                               "--param", "reserve=standby"],
-                              input=json.dumps(make_snapshot(vms, args.budget)), stdout=subprocess.PIPE, text=True, check=True)
+        command = [args.skein, "survey", "--snapshot", "-", "--trace", load.name, "--zone", "UTC", "-o", "advice",
+                   "--param", "reserve=standby"]
+        done = subprocess.run(command, input=json.dumps(make_snapshot(vms, args.budget)), stdout=subprocess.PIPE,
+                              text=True, check=True)
     history: Json = json.loads(done.stdout)["history"]
     return history
 
@@ -83,9 +84,11 @@ def main() -> None:
     for storage, title in STORAGES.items():
         h = survey(args, storage)
         nights = sum(night["standby_hosts"] > 0 for night in h["nights"])
-        print(f"{title}: {h['kwh']:.1f} of {h['without']['kwh']:.1f} kWh saved ({100 * h['kwh'] / h['without']['kwh']:.1f} %), "
-              f"a standby in {nights} of {len(h['nights'])} nights, {h['migrations']} migrations, {h['gib_written']:.0f} GiB written, "
-              f"unmet CPU demand {h['with']['unmet_pct']} % ({h['without']['unmet_pct']} % without Skein)", flush=True)
+        saved, total = h["kwh"], h["without"]["kwh"]
+        print(f"{title}: {saved:.1f} of {total:.1f} kWh saved ({100 * saved / total:.1f} %), "
+              f"a standby in {nights} of {len(h['nights'])} nights, {h['migrations']} migrations, "
+              f"{h['gib_written']:.0f} GiB written, unmet CPU demand {h['with']['unmet_pct']} % "
+              f"({h['without']['unmet_pct']} % without Skein)", flush=True)
 
 
 if __name__ == "__main__":
