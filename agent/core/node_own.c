@@ -2,6 +2,7 @@
 #include "agent/core/execution/guest_check.h"
 #include "agent/core/fleet/history.h"
 #include "agent/core/fleet/reports.h"
+#include "agent/core/fleet/wake_on_lan.h"
 #include "agent/core/leader/upgrade.h"
 #include "agent/core/node_priv.h"
 #include "agent/core/orders/tags.h"
@@ -286,6 +287,7 @@ static void take_detail(struct node *node, struct step *s, const struct hv_resul
                           detail);
         if (!first && vms_changed(before, detail))
             node->detail_at = s->now.mono; /* until then, the leader has the VM on the wrong host */
+        wake_on_lan_apply(s->conf->settings, s->conf->host, detail->capability);
         guest_check_report(node->exec, s->now.wall, detail->capability);
         complete_summary(node, s, detail->summary);
         view_detail(node->view, detail, s->now, true);

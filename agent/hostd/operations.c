@@ -71,7 +71,7 @@ static const struct operation operations[] = {
                              .actions = ACTION(COPY_STORAGE) | ACTION(MIGRATE), .side = SIDE_EITHER,
                              .build = guard_build_disk_tidy},
     [HOSTD_OP(STANDBY)] = {EVIDENCE_UNUSED_ACTION, .kind = HV_STANDBY, .actions = ACTION(STANDBY),
-                           .completes = true},
+                           .build = guard_build_wake, .completes = true},
     [HOSTD_OP(WAKE)] = {EVIDENCE_ACTION, .kind = HV_WAKE, .actions = ACTION(WAKE),
                         .build = guard_build_wake},
     [HOSTD_OP(WAKE_VOTER)] = {EVIDENCE_STANDBY, .kind = HV_WAKE, .build = guard_build_wake},

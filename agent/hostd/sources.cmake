@@ -135,12 +135,14 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/effects/roll_program.c
     agent/io/host/boot.c
     agent/io/host/departure_hook.c
+    agent/io/host/other_guests.c
     agent/io/host/own_work.c
     agent/io/host/bmc_monitor.c
     agent/io/host/bmc_poll.c
     agent/io/host/device_files.c
     agent/io/host/dmi.c
     agent/io/host/last_run.c
+    agent/io/host/lasting_mounts.c
     agent/io/host/load/counter_rate.c
     agent/io/host/load/cpu_rate.c
     agent/io/host/load/host_load.c
@@ -150,6 +152,7 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/host/network/reach.c
     agent/io/host/network/shaper.c
     agent/io/host/network/uplink.c
+    agent/io/host/network/wake_card.c
     agent/io/host/probe.c
     agent/io/host/probe_zstd.c
     agent/io/host/qemu_build.c
@@ -181,6 +184,7 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/host/storage/served_storage.c
     agent/io/host/storage/truncation.c
     agent/io/host/qemu_process.c
+    agent/io/host/served_disks.c
     agent/io/host/swtpm.c
     agent/io/host/unapplied_edits.c
     agent/io/hostd/binding.c

@@ -101,7 +101,7 @@ static json_t *explain_not_allowed(const struct model_host *h)
     if (h->standby_allowed == TRI_UNKNOWN)
         return awake_reason_advise(
             awake_reason_new(AWAKE_NO_DRIVER, "it has no BMC and no other power.driver"),
-            "add its BMC, or use wake-on-LAN", "skein bmc add --help");
+            "use skein power wake-on-lan, or add its BMC", "skein bmc add --help");
     return awake_reason_advise(
         awake_reason_new(AWAKE_FORBIDDEN, "power.standby is \"never\" in its agent.conf"),
         "remove that setting, and restart its agent", NULL);

@@ -18,6 +18,7 @@
 /* The host is up, but every wake command failed, or none is known to have powered it on. */
 #define CAUSE_WAKE_COMMAND_FAILED "wake-command-failed"
 #define CAUSE_WAKE_UNPROVEN "wake-unproven"
+#define CAUSE_WAKE_CHANGED "wake-changed" /* the host has woken, but differs from before */
 #define CAUSE_DEADLINE "deadline"
 #define CAUSE_MANAGER "manager"
 #define CAUSE_POSTCOPY_REFUSED "post-copy-refused"

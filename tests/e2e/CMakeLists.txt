@@ -75,7 +75,7 @@ set_target_properties(hv-driver liar hostile insider impostor voter-state delay-
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
 # Preloaded into agents that a script stops at a state of their journal, and into libvirtd and QEMU.
-foreach(stop key-update journal-stop finish-stop asleep watchdog)
+foreach(stop key-update journal-stop finish-stop asleep watchdog wake-card)
     add_library(${stop} MODULE programs/${stop}.c)
     target_link_libraries(${stop} PRIVATE ${CMAKE_DL_LIBS})
     set_target_properties(${stop} PROPERTIES
@@ -85,7 +85,7 @@ endforeach()
 # Everything that the scripts run or package. tests/run starts the scripts as soon as this target is built.
 add_custom_target(e2e-programs)
 add_dependencies(e2e-programs skein skein-agent skein-sim skein-libvirt skein-curl
-                 hv-driver liar hostile insider impostor voter-state delay-line invariants key-update journal-stop finish-stop asleep watchdog)
+                 hv-driver liar hostile insider impostor voter-state delay-line invariants key-update journal-stop finish-stop asleep watchdog wake-card)
 target_link_libraries(key-update PRIVATE PkgConfig::gnutls)
 if(TARGET skein-bmc)
     add_dependencies(e2e-programs skein-bmc)

@@ -1,11 +1,13 @@
 #include "agent/core/api/bmcs.h"
 
 #include "agent/core/fleet/bmc_state.h"
+#include "agent/core/fleet/wake_on_lan.h"
 #include "agent/core/planning/departure.h"
 #include "agent/core/planning/needed.h"
 #include "proto/json_write.h"
 #include "proto/machine.h"
 
+#define WAKERS_SHOWN 8
 #define NO_SENSORS "its inlet air and fans are not monitored for a cooling failure"
 
 static enum check choose_check(enum bmc_result result)
@@ -65,6 +67,28 @@ void api_add_bmc_findings(const struct api_context *c, json_t *health)
             check_host(c, &checkers, powers[i]->host, health);
 }
 
+/* Shows the card before the host uses it, so that skein power wake-on-lan can check it. */
+static json_t *show_card(const struct api_context *c, const char *host,
+                         const Skein__HostCapability *capability)
+{
+    const Skein__WakeCard *card = capability->wake_card;
+    bool is_used = text_is(capability->power, "suspend");
+    json_t *shown = json_pack("{s:b}", "used", is_used);
+    json_put_text(shown, "card", card->name);
+    json_put_text(shown, "mac", card->mac);
+    json_put_text(shown, "network", card->network);
+    json_put_text(shown, "error", card->obstacle);
+    json_t *wakers = json_put_array(shown, "wakers");
+    FOR_EACH_VIEW_HOST (other, c->view) {
+        if (card->obstacle != NULL || json_array_size(wakers) == WAKERS_SHOWN)
+            break;
+        if (other->capability != NULL && !text_is(other->name, host) &&
+            wake_on_lan_reaches(other->capability, capability))
+            json_array_append_new(wakers, json_string(other->name));
+    }
+    return shown;
+}
+
 json_t *api_show_bmcs(const struct api_context *c)
 {
     _cleanup_(bmc_checkers_done) struct bmc_checkers checkers = bmc_checkers_list(c->view);
@@ -78,6 +102,8 @@ json_t *api_show_bmcs(const struct api_context *c)
         json_put_text(row, "error", state.why.msg);
         if (capability != NULL && capability->machine != NULL)
             json_object_set_new(row, "machine", machine_to_json(capability->machine));
+        if (capability != NULL && capability->wake_card != NULL)
+            json_object_set_new(row, "wake_on_lan", show_card(c, h->name, capability));
         json_array_append_new(rows, row);
     }
     return json_pack("{s:o}", "bmcs", rows);

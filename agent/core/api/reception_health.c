@@ -1,6 +1,7 @@
 #include "agent/core/api/reception_health.h"
 
 #include "agent/core/fleet/reports.h"
+#include "agent/core/fleet/woken_host.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
@@ -26,6 +27,20 @@ static void check_host(const char *host, const Skein__Reception *reception, json
     else if (reception->doubt != NULL)
         api_add_finding(health, CHECK_CANNOT_RECEIVE, host,
                         json_sprintf("migrations to %s may fail: %s", host, reception->doubt));
+}
+
+static void check_woken_host(const struct api_context *c, const struct view_host *host,
+                             json_t *health)
+{
+    struct err change;
+    if (admin_host_state(state_admin(c->state), host->name) == SKEIN__HOST_STATE__HOST_MAINTENANCE)
+        return;
+    if (woken_host_check(host, c->state, c->step, &change) == 0)
+        return;
+    _cleanup_(freep) char *remedy = woken_host_suggest_remedy(host, c->state, c->step);
+    api_add_finding(health, CHECK_CANNOT_RECEIVE, host->name,
+                    json_sprintf("no VM can migrate to %s: %s", host->name, change.msg));
+    json_put_text(json_array_get(health, json_array_size(health) - 1), "remedy", remedy);
 }
 
 /* hooks maps the name of each hook to the set of hosts that have it. */
@@ -70,6 +85,9 @@ void api_check_reception(const struct api_context *c, json_t *health)
     _cleanup_json_ json_t *hooks = json_object();
     FOR_EACH_VIEW_HOST (host, c->view) {
         const Skein__Reception *reception = get_reception(c, host);
+        /* A host has one such finding, and its own obstacle comes first. */
+        if (reception == NULL || (reception->obstacle == NULL && reception->doubt == NULL))
+            check_woken_host(c, host, health);
         if (reception == NULL)
             continue;
         check_host(host->name, reception, health);

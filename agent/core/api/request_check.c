@@ -38,9 +38,8 @@ static int check_power(const struct api_context *c, enum gate_verb verb, const c
                        SHELL("skein drain %s", host));
     if (h != NULL && h->capability != NULL && text_is(h->capability->power, "off"))
         return err_set(err, ERR_UNSUPPORTED,
-                       "%s cannot enter standby: add its BMC with skein bmc add, or set "
-                       "power.driver in its configuration",
-                       host);
+                       "%s cannot enter standby: add its BMC with skein bmc add, or run: %s", host,
+                       SHELL("skein power wake-on-lan %s", host));
     /* The leader repeats the check before the standby, when it has heard from all hosts. */
     if (h == NULL || h->capability == NULL || !view_reachable(h))
         return 0;

@@ -284,7 +284,7 @@ struct hv_job {
     struct hv_move move;   /* all kinds but OBSERVE; of STANDBY and WAKE only to */
     bool power_off;        /* STANDBY: power off instead of suspending, even if VMs are active */
     bool ends_standby;     /* WAKE: `action` is the standby of move.to, and not a wake action */
-    char mac[HV_MAC_SIZE]; /* WAKE; "": not known */
+    char mac[HV_MAC_SIZE]; /* WAKE, and STANDBY with wake-on-LAN; "": not known */
     Skein__VmDetail *vm;   /* ADMIT: what will arrive; owned by the job */
     char *definition;      /* DESCRIBE, START: domain XML or NULL; owned by the job */
     char *files;           /* MIGRATE, DISK_COPY: see approved_files.h; owned by the job */

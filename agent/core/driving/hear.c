@@ -136,6 +136,7 @@ static struct proposal *propose_corrected(struct driver *driver, struct step *s,
         driver_may_return(p, item))
         report.state = PENDING;
     wake_proof_excuse_running_host(state, item, &report, text);
+    wake_proof_compare_host(s, view, state, p, item, &report, text);
     wake_proof_judge_report(p, item, &report);
     use_own_clock(s, p, item, &report);
     return driver_propose_report(driver, s, &report);
@@ -160,6 +161,8 @@ static void hear_report(struct driver *driver, struct step *s, const struct view
     term_action_key(key, r->plan, r->action);
     if (report->state == now || !plan_report_allowed(now, report->state) ||
         term_is_busy(driver->term, key))
+        return;
+    if (wake_proof_awaits_host(s, view, state, p, item, report))
         return;
     propose_corrected(driver, s, view, state, p, item, host, *report);
 }
@@ -328,7 +331,7 @@ void driver_report(struct driver *driver, struct step *s, const struct view *vie
         }
         return;
     }
-    if (term_is_busy(driver->term, key))
+    if (term_is_busy(driver->term, key) || wake_proof_awaits_host(s, view, state, p, item, report))
         return; /* it will be repeated, and then there is an answer */
     struct proposal *proposal = propose_corrected(driver, s, view, state, p, item, host, *report);
     snprintf(proposal->reply_host, sizeof proposal->reply_host, "%s", host);

@@ -9,6 +9,7 @@
 #include "agent/core/findings/duplicate_vm.h"
 #include "agent/core/findings/idle_guards.h"
 #include "agent/core/fleet/second_copy.h"
+#include "agent/core/fleet/woken_host.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/model/judge.h"
 #include "agent/core/planning/departure.h"
@@ -105,6 +106,14 @@ static bool await_source_report(const struct drive *v)
     }
     err_set(&why, ERR_UNAVAILABLE, "the hypervisor of %s is not responding", m->from);
     return hold_back(v, m->type == PLAN_MIGRATE ? RECHECK_WAIT : RECHECK_REFUSED, why.msg);
+}
+
+/* A plan that wakes its destination was made before the host's state could be known. */
+static int check_woken_destination(const struct drive *v, struct err *err)
+{
+    if (woken_host_check(view_find(v->view, v->i->move->to), v->state, v->s, err) < 0)
+        return err_wrap(err, "no VM can migrate to %s", v->i->move->to);
+    return 0;
 }
 
 /* In the checks below, `vm` is NULL if the source has reported that it lacks the VM, which may only
@@ -385,6 +394,8 @@ bool driver_validate(const struct drive *v)
         (check_jobs(v, vm, &why) < 0 || check_second_copy(v, &why) < 0 ||
          check_storage(v, vm, &why) < 0 || check_replaced_disks(v, vm, &why) < 0 ||
          driver_check_link(v, vm, &why) < 0))
+        return hold_back_after_check(v, &why);
+    if (m->type == PLAN_MIGRATE && check_woken_destination(v, &why) < 0)
         return hold_back_after_check(v, &why);
     /* The plan must not wait for the load to fall, because it would block the relief. */
     if (m->type == PLAN_STANDBY && check_departure(v, &why) < 0)

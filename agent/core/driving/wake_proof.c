@@ -2,10 +2,15 @@
 
 #include <stdio.h>
 
+#include "agent/core/fleet/reports.h"
+#include "agent/core/fleet/woken_host.h"
 #include "agent/core/state/hosts.h"
 #include "proto/base/cause.h"
 #include "proto/base/texts.h"
 #include "proto/codec.h"
+
+/* Mounts, links and NTP can be ready a little after the agent, which reads pools every 15 s. */
+#define SETTLE_MS 35000
 
 #define OUTCOME(name) SKEIN__WAKE_OUTCOME__WAKE_##name
 #define STATE(name) SKEIN__ACTION_STATE__ACTION_##name
@@ -69,6 +74,48 @@ void wake_proof_excuse_running_host(const struct state *state, const struct plan
              or_empty(report->message));
     report->state = STATE(CANCELLED);
     report->code = (char *)err_name(ERR_TIMEOUT);
+    report->message = text;
+}
+
+static int compare_tested_host(const struct step *s, const struct view *view,
+                               const struct state *state, const struct plan *p,
+                               const struct plan_item *item, const Skein__ActionReport *report,
+                               struct err *err)
+{
+    if (item->move->type != PLAN_WAKE || work_kind_of(p->body) != WORK_DRILL)
+        return 0;
+    if (report->state != STATE(SUCCEEDED) || outcome_of(report, true) != OUTCOME(PROVEN))
+        return 0;
+    /* The leader issued the permit when the host was in standby. */
+    msec issued_at = item->permit != NULL ? (msec)item->permit->issued_at_ms : p->changed_at;
+    return woken_host_compare(view_find(view, item->move->to), state, s,
+                              reports_since_wall(s, issued_at), err);
+}
+
+bool wake_proof_awaits_host(const struct step *s, const struct view *view,
+                            const struct state *state, const struct plan *p,
+                            const struct plan_item *item, const Skein__ActionReport *report)
+{
+    msec elapsed = sat_sub(s->now.wall, sat_signed(report->ended_at_ms));
+    if (elapsed >= SETTLE_MS || elapsed <= -SETTLE_MS ||
+        p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING)
+        return false;
+    return compare_tested_host(s, view, state, p, item, report, &(struct err){0}) < 0;
+}
+
+void wake_proof_compare_host(const struct step *s, const struct view *view,
+                             const struct state *state, const struct plan *p,
+                             const struct plan_item *item, Skein__ActionReport *report,
+                             char text[ERR_MSG_MAX])
+{
+    struct err why;
+    if (compare_tested_host(s, view, state, p, item, report, &why) == 0)
+        return;
+    err_wrap(&why, "%s has woken, but failed the test", item->move->to);
+    memcpy(text, why.msg, sizeof why.msg);
+    report->state = STATE(FAILED);
+    report->code = (char *)err_name(ERR_CONFLICT);
+    report->cause = (char *)(why.code == ERR_STALE ? CAUSE_WAKE_UNPROVEN : CAUSE_WAKE_CHANGED);
     report->message = text;
 }
 

@@ -13,6 +13,17 @@ struct state;
 void wake_proof_excuse_running_host(const struct state *state, const struct plan_item *item,
                                     Skein__ActionReport *report, char text[ERR_MSG_MAX]);
 
+/* Returns true while the successful end of a wake test must not be recorded yet, because the host
+ * has not reported or still differs from before its standby. The waker repeats its report. */
+bool wake_proof_awaits_host(const struct step *s, const struct view *view,
+                            const struct state *state, const struct plan *p,
+                            const struct plan_item *item, const Skein__ActionReport *report);
+/* After that wait, fails the test of such a host. The report may then borrow from `text`. */
+void wake_proof_compare_host(const struct step *s, const struct view *view,
+                             const struct state *state, const struct plan *p,
+                             const struct plan_item *item, Skein__ActionReport *report,
+                             char text[ERR_MSG_MAX]);
+
 /* Sets report->wake before the report is proposed, and fails a wake test that proved nothing.
  * The report must borrow its strings. Reports of other actions are not changed. */
 void wake_proof_judge_report(const struct plan *p, const struct plan_item *item,

@@ -63,6 +63,11 @@ static bool has_driver(const Skein__HostCapability *c)
     return c != NULL && c->power != NULL && strcmp(c->power, "off") != 0;
 }
 
+static bool can_wake_others(const Skein__HostCapability *c)
+{
+    return c != NULL && (has_driver(c) || c->n_bmcs > 0 || c->broadcast_network != NULL);
+}
+
 /* The observed capability also has the BMCs, which the configuration does not know. */
 static const Skein__HostCapability *own_capability(const struct exec *e, const struct step *s)
 {
@@ -98,7 +103,7 @@ int power_check(const struct exec *e, const struct step *s, const struct plan_mo
     if (move->type == PLAN_STANDBY)
         return check_standby(e, s, err);
     const Skein__HostCapability *own = own_capability(e, s);
-    if (own == NULL || (!has_driver(own) && own->n_bmcs == 0))
+    if (!can_wake_others(own))
         return err_set_cause(err, ERR_UNSUPPORTED, CAUSE_NO_POWER_DRIVER,
                              "it has no BMC record, or its power.driver is off");
     for (size_t i = 0; i < e->n; i++)
@@ -126,9 +131,23 @@ static msec wake_timeout(const struct action *a, const struct step *s)
     return MAX(s->conf->action_timeout * 2, time_limit_for_estimate(s, a->estimate_ms));
 }
 
+static void prepare_standby(const struct exec *e, struct action *a, const struct step *s)
+{
+    const Skein__HostCapability *own = own_capability(e, s);
+    CODEC_SET(a->record, machine_boot, s->conf->boot);
+    if (own == NULL)
+        return;
+    if (own->has_boot)
+        CODEC_SET(a->record, host_boot, own->boot);
+    if (text_is(own->power, "suspend"))
+        snprintf(a->mac, sizeof a->mac, "%s", or_empty(own->wake_mac));
+}
+
 /* Journal first, as for a move. */
 static void begin(struct exec *e, struct action *a, struct step *s, const char *why)
 {
+    if (a->type == PLAN_STANDBY)
+        prepare_standby(e, a, s);
     a->ordered_mono = s->now.mono;
     a->repeat_until_mono = s->now.mono + WAKE_CONSENT_MS;
     a->away = a->type == PLAN_STANDBY;
@@ -275,8 +294,19 @@ static void tick_running(struct action *a, struct step *s)
     settle(a, s, "the power command timed out");
 }
 
+/* An agent that has only been restarted cannot know whether its host is still shutting down. */
+static bool has_rebooted(const struct exec *e, const struct action *a, const struct step *s)
+{
+    if (a->record->has_machine_boot && a->record->machine_boot != s->conf->boot)
+        return true;
+    const struct view_host *own = view_find(e->view, s->conf->host);
+    if (own == NULL || own->capability == NULL || !a->record->has_host_boot)
+        return false;
+    return own->capability->boot != a->record->host_boot;
+}
+
 /* Awake all the time since: it did not work. */
-static void settle_standby(struct action *a, struct step *s)
+static void settle_standby(const struct exec *e, struct action *a, struct step *s)
 {
     struct err err = a->outcome;
     char message[64];
@@ -285,6 +315,8 @@ static void settle_standby(struct action *a, struct step *s)
         snprintf(message, sizeof message, "the host was in standby for %lld s",
                  (long long)a->slept_ms / 1000);
         action_done(a, s, message);
+    } else if (has_rebooted(e, a, s)) {
+        action_done(a, s, "the host was powered off, and has booted again");
     } else if (s->now.mono >= a->deadline_mono) {
         if (err.code == ERR_OK)
             err_set(&err, ERR_TIMEOUT, "the host did not enter standby");
@@ -369,7 +401,7 @@ static void power_tick(struct exec *e, struct action *a, struct step *s)
     else if (a->state == EXEC_RUNNING)
         tick_running(a, s);
     else if (a->state == EXEC_SETTLE && a->type == PLAN_STANDBY)
-        settle_standby(a, s);
+        settle_standby(e, a, s);
     else if (a->state == EXEC_SETTLE)
         settle_wake(e, a, s);
 }

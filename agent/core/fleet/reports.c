@@ -240,6 +240,22 @@ bool reports_is_awake(const struct view_host *host, const struct step *s, msec s
     return evidence_of(host)->observed_mono >= since;
 }
 
+/* ---- the clock ---- */
+
+msec reports_get_clock_offset(const struct view_host *host)
+{
+    return evidence_of(host)->clock_offset;
+}
+
+bool reports_clock_is_wrong(const struct view_host *host, const struct step *s)
+{
+    if (llabs(reports_get_clock_offset(host)) <= s->conf->clock_skew_limit)
+        return false;
+    /* The host's own measurement is robust against delays, but follows a correction slowly. */
+    return reports_are_recent(host, s) &&
+           llabs(host->summary->clock_offset_ms) > s->conf->clock_skew_limit;
+}
+
 /* ---- the hypervisor's state in a summary ---- */
 
 void reports_put_hypervisor_state(Skein__HostSummary *summary, bool responds)

@@ -91,6 +91,14 @@ bool reports_has_valid_list(const struct view_host *host);
  */
 bool reports_has_list_since_reconnection(const struct view_host *host);
 
+/* ---- the host's clock ---- */
+
+/* Returns how far the host's clock was ahead of this agent's when its last summary arrived, or 0. A
+ * summary that was delayed makes the clock look slow. */
+msec reports_get_clock_offset(const struct view_host *host);
+/* Returns true if that offset and the host's own measurement are both too large for a permit. */
+bool reports_clock_is_wrong(const struct view_host *host, const struct step *s);
+
 /* ---- the whole cluster ---- */
 
 /* Witnesses, and hosts that are booting, asleep or off, are in neither count. */

@@ -271,6 +271,9 @@ static void summary_take(struct view *view, struct entry *e, const Skein__HostSu
     note_start(e, summary, now);
     note_outage(&e->evidence, summary, now);
     note_observation(&e->evidence, summary, now);
+    if (!own && summary->has_told_at_ms)
+        e->evidence.clock_offset =
+            MAX(sat_sub(sat_signed(summary->told_at_ms), now.wall), -INT64_MAX);
     view->last_mono = MAX(view->last_mono, now.mono);
     Skein__HostSummary *copy = CODEC_COPY(summary);
     summary_sanitize(copy);

@@ -38,6 +38,8 @@ struct host_evidence {
     msec counted_mono;  /* the same, unless the list of VMs was known to be partial */
     msec listed_mono;   /* for its newest complete list of VMs */
 
+    msec clock_offset; /* its clock minus this agent's, when its newest summary arrived */
+
     uint64_t list_incarnation; /* of the agent that sent the list */
     bool has_partial_list;
     msec *runs_since;   /* owned; for each VM, all lists since then show it as running */

@@ -7,7 +7,8 @@
 #include "proto/base/util.h"
 #include "proto/codec.h"
 
-#define URGENT_EVERY 1000 /* a host that flutters is paced */
+#define URGENT_EVERY 1000        /* a host that flutters is paced */
+#define OLD_OBSERVATION_MS 10000 /* more than three polls, and less than the shortest standby */
 
 /* A planner hears of every host at least this often, times the cluster's size in DETAIL_HOSTS: some
  * twenty a second, whose links it does not need to keep. */
@@ -50,8 +51,20 @@ static bool heat_is_news(const Skein__HostSummary *a, const Skein__HostSummary *
                         b->inlet_max_millicelsius);
 }
 
+/* A host that resumes first reports its observation from before the suspension. It counts as awake
+ * only with a new one, which must not wait for the next period. */
+static bool replaces_old_observation(const Skein__HostSummary *told, const Skein__HostSummary *now)
+{
+    if (!told->has_observed_at_ms || now->observed_at_ms == told->observed_at_ms)
+        return false;
+    return sat_sub(sat_signed(told->told_at_ms), sat_signed(told->observed_at_ms)) >=
+           OLD_OBSERVATION_MS;
+}
+
 static bool state_is_news(const Skein__HostSummary *a, const Skein__HostSummary *b)
 {
+    if (replaces_old_observation(a, b))
+        return true;
     return a->state != b->state || a->hypervisor_ok != b->hypervisor_ok || a->term != b->term ||
            a->hypervisor_busy != b->hypervisor_busy || a->in_flight != b->in_flight ||
            a->closed != b->closed || a->incarnation != b->incarnation ||
@@ -154,9 +167,16 @@ static bool bmc_statuses_differ(const Skein__HostCapability *a, const Skein__Hos
 
 static bool power_facts_differ(const Skein__HostCapability *a, const Skein__HostCapability *b)
 {
-    return a != NULL && b != NULL &&
-           (a->n_bmcs != b->n_bmcs || a->n_serves != b->n_serves || bmc_statuses_differ(a, b) ||
-            !texts_equal(a->own_work, b->own_work));
+    if (a == NULL || b == NULL)
+        return false;
+    if (a->n_bmcs != b->n_bmcs || bmc_statuses_differ(a, b))
+        return true;
+    if (!texts_equal(a->power, b->power) || !texts_equal(a->wake_mac, b->wake_mac))
+        return true;
+    if (a->n_mounts != b->n_mounts || a->n_networks != b->n_networks)
+        return true;
+    return a->n_serves != b->n_serves || !texts_equal(a->own_work, b->own_work) ||
+           !texts_equal(a->other_guest, b->other_guest);
 }
 
 static bool detail_differs(const Skein__HostDetail *a, const Skein__HostDetail *b)

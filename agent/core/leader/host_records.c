@@ -2,6 +2,7 @@
 
 #include "agent/core/fleet/reports.h"
 #include "agent/core/fleet/view_thermal.h"
+#include "agent/core/fleet/woken_host.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/state/cluster.h"
@@ -189,6 +190,8 @@ static void compare_host(const struct round *r, const struct view_host *h)
         CODEC_SET(&status, phase, judge_silent_host(r, h, record));
     }
     note_failure(r, h, recorded, &status);
+    status.awaits_comparison = woken_host_awaits_comparison(h, r->state, r->s);
+    status.has_awaits_comparison = status.awaits_comparison;
     if (view_find(r->view, h->name) != NULL) /* only the view has thermal states */
         take_baseline(h, &status);
     if (status.heard_ms == 0)

@@ -1,5 +1,6 @@
 /* fleet_hosts.c - the fleet's hosts, from their reports and the replicated state. */
 #include "agent/core/fleet/reports.h"
+#include "agent/core/fleet/woken_host.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/model/fleet_thermal.h"
 #include "agent/core/model/reported.h"
@@ -89,12 +90,28 @@ enum host_state fleet_host_state(const struct view_host *host, const struct stat
 
 /* ---- one host ---- */
 
+/* A wake test with wake-on-LAN proves nothing about a BMC or another card, and vice versa. c may be
+ * NULL. */
+static bool has_wake_proof(const Skein__HostPower *p, const Skein__HostCapability *c)
+{
+    if (p == NULL || p->proof_ms == 0)
+        return false;
+    const Skein__HostCapability *tested = p->detail != NULL ? p->detail->capability : NULL;
+    if (c == NULL || tested == NULL)
+        return true;
+    bool suspends = text_is(c->power, "suspend");
+    if (suspends != text_is(tested->power, "suspend"))
+        return false;
+    return !suspends || strcasecmp(or_empty(tested->wake_mac), or_empty(c->wake_mac)) == 0;
+}
+
 /* c may be NULL. */
 static void set_power(struct model_host *h, const Skein__HostCapability *c,
                       const struct state *state, const struct moment *now)
 {
     const Skein__HostPower *p = state != NULL ? state_power(state, h->name) : NULL;
-    if (p != NULL && p->proof_ms != 0)
+    bool has_proof = has_wake_proof(p, c);
+    if (p != NULL && has_proof)
         h->last_wake_proof = reported_time(in_world(now, p->proof_ms));
     if (p != NULL && p->wake_ms > 0 && p->wake_ms < p->proof_ms) {
         uint64_t wake_ms = in_world(now, p->proof_ms) - in_world(now, p->proof_ms - p->wake_ms);
@@ -107,7 +124,7 @@ static void set_power(struct model_host *h, const Skein__HostCapability *c,
     if (c == NULL)
         return;
     /* Waking must have worked once. A host that is already in standby is tried in any case. */
-    bool is_proven = p != NULL && (p->proof_ms != 0 || (p->asleep && h->state == HOST_STANDBY));
+    bool is_proven = has_proof || (p != NULL && p->asleep && h->state == HOST_STANDBY);
     if (c->has_can_wake)
         h->can_wake = tri_of(c->can_wake && is_proven);
     h->standby_allowed = REPORTED_FLAG(c, standby_allowed);
@@ -153,8 +170,13 @@ void fleet_add_host(struct fleet_model *fleet, const struct view_host *host,
         fleet_set_capability(fleet, h, capability);
     else
         h->failure_domain = reported_text(host->failure_domain);
+    struct err change;
     if (reports_get_hypervisor_state(summary) == TRI_NO)
         h->cannot_receive = "its hypervisor is not responding";
+    else if (state != NULL && woken_host_check(host, state, s, &change) < 0)
+        h->cannot_receive = fleet_copy_text(fleet, change.msg);
+    else if (reports_clock_is_wrong(host, s))
+        h->cannot_receive = "its clock is wrong, so it refuses permits";
     set_power(h, capability, state, &s->now);
     set_last_failure(h, state, &s->now);
 }

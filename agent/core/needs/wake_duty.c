@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/needs/needs.h"
+#include "agent/core/planning/air_probe.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/power_log.h"
 #include "agent/core/planning/power_pause.h"
@@ -340,6 +341,9 @@ static json_t *request_for_routine(const struct round *r)
         if (c->power->retest == SKEIN__WAKE_RETEST__RETEST_BEGUN)
             return request_named_host(
                 c, json_sprintf("the wake test of %s is repeated", c->power->host));
+        if (air_probe_is_due(r->s, r->view, r->state, c->power))
+            return request_named_host(
+                c, json_sprintf("%s wakes to measure whether its air has cooled", c->power->host));
         /* A woken host would add heat to a room without cooling. */
         if (is_paused && !voter_safety_is_in_hot_air(view_find(r->view, c->power->host)))
             return request_named_host(c, json_string(pause.msg));

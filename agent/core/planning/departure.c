@@ -1,6 +1,8 @@
 #include "agent/core/planning/departure.h"
 
 #include "agent/core/fleet/bmc_state.h"
+#include "agent/core/fleet/wake_on_lan.h"
+#include "agent/core/fleet/woken_host.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/permits/stopped_vms.h"
@@ -128,6 +130,11 @@ static int check_no_own_work(const struct departures *d, const struct view_host 
     /* An update may itself have shut VMs down, and those should start again. */
     if (kind == DEPARTURE_UPDATE)
         return 0;
+    if (h->capability != NULL && h->capability->other_guest != NULL)
+        return err_set(err, code, "%s", h->capability->other_guest);
+    /* Another standby would record the changed state as the right one. */
+    if (woken_host_check(h, d->state, d->step, err) < 0)
+        return -(int)err->code;
     return stopped_vms_check_autostart(d->state, state_settings(d->state), h->vms, h->n_vms, err);
 }
 
@@ -207,8 +214,8 @@ bool departure_can_wake(const Skein__HostCapability *waker, const char *host,
         size_t at = LOWER_BOUND(i, waker->n_bmcs, strcmp(waker->bmcs[i], host) < 0);
         return at < waker->n_bmcs && strcmp(waker->bmcs[at], host) == 0;
     }
-    return text_is(waker->power, "suspend") && sleeper->wake_mac != NULL &&
-           is_nonempty(waker->segment) && text_is(waker->segment, sleeper->segment);
+    return text_is(sleeper->power, "suspend") && sleeper->wake_mac != NULL &&
+           wake_on_lan_reaches(waker, sleeper);
 }
 
 /* A host in maintenance does not count, because it can be powered off at any time. */
@@ -240,7 +247,7 @@ static int refuse_without_waker(const struct view_host *h, struct err *err)
     bool uses_bmc = h->capability != NULL && text_is(h->capability->power, "bmc");
     return err_set(err, ERR_CONFLICT, "no host that stays up can wake it; %s",
                    uses_bmc ? "give its BMC to the voters with skein bmc add"
-                            : "set the same power.driver and power.segment on a voter");
+                            : "wake-on-LAN needs a voter in the same subnet or power.segment");
 }
 
 static int check_sleepers_keep_waker(const struct departures *d, const struct view_host *h,
@@ -319,6 +326,8 @@ static int find_obstacle(const struct departures *d, const struct view_host *h,
     if (check_no_vm_awaits_start(d, h, err) < 0 || check_duties_are_covered(d, h, err) < 0 ||
         check_no_own_work(d, h, kind, err) < 0)
         return -(int)err->code;
+    if (kind != DEPARTURE_UPDATE && wake_on_lan_check_card(h->capability, err) < 0)
+        return -(int)err->code;
     if (kind != DEPARTURE_UPDATE && find_waker(d, h->name, NULL) == NULL)
         return refuse_without_waker(h, err);
     _cleanup_(bmc_checkers_done) struct bmc_checkers checkers = bmc_checkers_list(d->view);
@@ -396,8 +405,12 @@ json_t *departure_list_standby_obstacles(const struct departures *d)
     FOR_EACH_VIEW_HOST (h, d->view) {
         if (h->capability == NULL || !h->capability->can_wake)
             continue;
-        if (check_no_duty(d->state, h, &why) < 0 ||
-            (remains(d, h, NULL) && check_no_own_work(d, h, DEPARTURE_STANDBY, &why) < 0))
+        int rc = check_no_duty(d->state, h, &why);
+        if (rc == 0 && remains(d, h, NULL))
+            rc = check_no_own_work(d, h, DEPARTURE_STANDBY, &why);
+        if (rc == 0 && remains(d, h, NULL))
+            rc = wake_on_lan_check_card(h->capability, &why);
+        if (rc < 0)
             json_object_set_new(obstacles, h->name, json_string(why.msg));
     }
     for (size_t i = 0, n = state_powers(d->state, &records); i < n; i++)

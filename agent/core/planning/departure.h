@@ -5,7 +5,9 @@
  *   it issues certificates          refused            allowed
  *   it is a named fencer            refused            another named fencer must be up, if any
  *   it serves Ceph or Gluster       refused            all other such servers must be up
- *   it serves NFS or iSCSI          refused            refused
+ *   it serves other storage         refused            refused
+ *   it runs a guest outside libvirt refused            a wake test is refused
+ *   it has changed since a standby  refused            a wake test is refused
  *   only it can wake a sleeper      refused            refused
  *   no remaining host can wake it   refused            a wake test is refused
  *

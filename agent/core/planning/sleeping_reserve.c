@@ -23,7 +23,7 @@ int sleeping_reserve_check_waker(const struct departures *d, const char *waker, 
     if (!departure_can_wake(h->capability, host, sleeper))
         return err_set(err, ERR_CONFLICT, "%s cannot wake %s; %s", waker, host,
                        uses_bmc ? "give it the BMC with skein bmc add"
-                                : "set the same power.driver and power.segment on both");
+                                : "wake-on-LAN needs both in the same subnet or power.segment");
     if (!uses_bmc)
         return 0;
     struct bmc_state bmc = bmc_state_get(&(struct bmc_checkers){&h, 1, d->view}, host, sleeper);
@@ -54,7 +54,8 @@ static const char **list_lasting_hosts(const struct departures *d, size_t *ret_n
     FOR_EACH_VIEW_HOST (h, d->view) {
         if (h->capability == NULL || step_votes(conf, h->name))
             continue;
-        bool has_means = h->capability->n_bmcs > 0 || !text_is(h->capability->power, "off");
+        bool has_means = h->capability->n_bmcs > 0 || h->capability->broadcast_network != NULL ||
+                         !text_is(h->capability->power, "off");
         if (has_means && departure_host_stays_awake(d->state, h))
             names[n++] = h->name;
     }

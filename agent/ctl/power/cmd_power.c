@@ -312,6 +312,7 @@ int cmd_power(int argc, char **argv)
         {"pause", "Keep all hosts awake until a given time", cmd_power_pause},
         {"resume", "End a pause early", cmd_power_resume},
         {"disable", "Wake all hosts, and keep them awake", cmd_power_disable},
+        {"wake-on-lan", "Let hosts without a BMC sleep", cmd_power_wake_on_lan},
     };
     return commands_run("skein power", commands, ARRAY_SIZE(commands),
                         "Examples:\n  skein power enable --dry-run\n", argc, argv);

@@ -8,5 +8,6 @@ int cmd_power(int argc, char **argv);
 int cmd_power_enable(int argc, char **argv);
 int cmd_power_pause(int argc, char **argv);
 int cmd_power_resume(int argc, char **argv);
+int cmd_power_wake_on_lan(int argc, char **argv);
 
 #endif

@@ -75,6 +75,7 @@ int config_open_hypervisor(const struct config *config, const struct hypervisor_
     sensors_conf.directory = config->host_dir;
     const struct power_driver_conf power_conf = {.driver = config->power_driver,
                                                  .command = config->power_command,
+                                                 .mac = config->power_mac,
                                                  .broadcast = config->power_broadcast,
                                                  .mesh = config->mesh_listen,
                                                  .devices = config->fence_directory};

@@ -5,6 +5,7 @@
 #include "agent/io/base/module.h"
 #include "agent/io/host/departure_hook.h"
 #include "agent/io/host/network/reach.h"
+#include "agent/io/host/other_guests.h"
 #include "agent/io/host/own_work.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/host/storage/digest.h"
@@ -84,8 +85,7 @@ int hypervisor_open_in(const struct hypervisor_program *program, const struct hy
         strcmp((*ret)->ops->scheme, "libvirt") == 0 && conf->far_mounts == NULL;
     if ((*ret)->is_local_libvirt && conf->state_dir != NULL)
         digest_open(conf->state_dir);
-    bool wakes_through_bmcs = power_driver_get_device_directory(conf->power) != NULL;
-    (*ret)->power_facts = power_facts_new(conf->fence_directory, wakes_through_bmcs, conf->host,
+    (*ret)->power_facts = power_facts_new(conf->fence_directory, conf->power, conf->host,
                                           conf->state_dir, (*ret)->is_local_libvirt);
     (*ret)->firewall = firewall;
     snprintf((*ret)->host, sizeof(*ret)->host, "%s", conf->host);
@@ -142,9 +142,9 @@ static int call_power(struct hypervisor *hv, const struct hv_job *job, struct er
     if (departure_hook_run(hv->hooks, "standby", hv->host, err) < 0 ||
         hypervisor_check_no_active_vms(hv, err) < 0)
         return -(int)err->code;
-    if (hv->is_local_libvirt && own_work_check("", err) < 0)
+    if (hv->is_local_libvirt && (own_work_check("", err) < 0 || other_guests_check("", err) < 0))
         return err_wrap(err, "%s must stay up", hv->host);
-    return power_driver_standby(hv->power, hv->host, owns_machine(hv), err);
+    return power_driver_standby(hv->power, hv->host, job->mac, owns_machine(hv), err);
 }
 
 static int call_fence(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret)

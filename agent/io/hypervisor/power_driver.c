@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 
+#include "agent/io/host/network/wake_card.h"
 #include "agent/io/hypervisor/fence_driver.h"
 #include "proto/base/fd.h"
 #include "proto/base/process.h"
@@ -18,8 +19,14 @@
 #define SYSTEMCTL "/usr/bin/systemctl"
 
 struct power_driver {
-    char *driver, *command, *broadcast, *mesh, *devices;
+    char *driver, *command, *mac, *broadcast, *mesh, *devices;
 };
+
+/* These two drivers use both BMCs and wake-on-LAN. */
+static bool is_built_in(const struct power_driver *p)
+{
+    return p != NULL && (strcmp(p->driver, "bmc") == 0 || strcmp(p->driver, "suspend") == 0);
+}
 
 struct power_driver *power_driver_new(const struct power_driver_conf *conf)
 {
@@ -28,7 +35,8 @@ struct power_driver *power_driver_new(const struct power_driver_conf *conf)
     p->command = xstrdup(conf->command);
     p->broadcast = xstrdup(conf->broadcast);
     p->mesh = xstrdup(conf->mesh);
-    if (strcmp(p->driver, "bmc") == 0 || strcmp(p->driver, "suspend") == 0)
+    p->mac = xstrdup(or_empty(conf->mac));
+    if (is_built_in(p))
         p->devices = copy_or_null(conf->devices);
     return p;
 }
@@ -39,6 +47,7 @@ void power_driver_free(struct power_driver *p)
         return;
     free(p->driver);
     free(p->command);
+    free(p->mac);
     free(p->broadcast);
     free(p->mesh);
     free(p->devices);
@@ -115,10 +124,12 @@ void power_driver_packet(const unsigned char mac[6], unsigned char ret[POWER_DRI
  * it the default route would, which leads elsewhere or is not there. */
 static void send_on_mesh(const struct power_driver *p, int fd)
 {
-    struct sockaddr_in from = {.sin_family = AF_INET};
-    char host[INET_ADDRSTRLEN];
-    if (sscanf(p->mesh, "%15[0-9.]:", host) == 1 && inet_pton(AF_INET, host, &from.sin_addr) == 1)
-        (void)bind(fd, (struct sockaddr *)&from, sizeof from);
+    struct lan lan;
+    struct err ignored; /* the routing table then decides */
+    if (lan_find(p->mesh, &lan, &ignored) < 0)
+        return;
+    const struct sockaddr_in from = {.sin_family = AF_INET, .sin_addr = lan.address};
+    (void)bind(fd, (const struct sockaddr *)&from, sizeof from);
 }
 
 static int send_packets(const struct power_driver *p, const unsigned char *packet, struct err *err)
@@ -140,6 +151,40 @@ static int send_packets(const struct power_driver *p, const unsigned char *packe
     return 0;
 }
 
+char *power_driver_find_broadcast_network(const struct power_driver *p)
+{
+    struct lan lan;
+    struct err ignored;
+    if (!is_built_in(p) || strcmp(p->broadcast, "255.255.255.255") != 0)
+        return NULL;
+    return lan_find(p->mesh, &lan, &ignored) == 0 ? xstrdup(lan.network) : NULL;
+}
+
+Skein__WakeCard *power_driver_find_card(const struct power_driver *p)
+{
+    unsigned char mac[LINK_ADDRESS_SIZE];
+    struct err unset;
+    if (!is_built_in(p))
+        return NULL;
+    return wake_card_find(p->mesh, power_driver_mac(p->mac, mac, &unset) == 0 ? mac : NULL);
+}
+
+/* The other hosts will send their packets to `mac`, so it must still be the address of the card. */
+static int arm_card(const struct power_driver *p, const char *mac, struct err *err)
+{
+    unsigned char binary[LINK_ADDRESS_SIZE];
+    Skein__WakeCard *card = power_driver_find_card(p);
+    int rc = 0;
+    if (card->obstacle != NULL)
+        rc = err_set(err, ERR_CONFLICT, "%s", card->obstacle);
+    else if (strcasecmp(card->mac, mac) != 0)
+        rc = err_set(err, ERR_CONFLICT, "its card has changed from %s to %s", mac, card->mac);
+    skein__wake_card__free_unpacked(card, NULL);
+    if (rc < 0 || power_driver_mac(mac, binary, err) < 0)
+        return -(int)err->code;
+    return wake_card_arm(binary, err);
+}
+
 /* ---- both ---- */
 
 static int no_driver(struct err *err)
@@ -158,14 +203,17 @@ static int run_poweroff(bool owns_machine, const char *option, struct err *err)
     return run(SYSTEMCTL, "poweroff", option, NULL, err);
 }
 
-int power_driver_standby(const struct power_driver *p, const char *host, bool owns_machine,
-                         struct err *err)
+int power_driver_standby(const struct power_driver *p, const char *host, const char *mac,
+                         bool owns_machine, struct err *err)
 {
     if (strcmp(p->driver, "off") == 0)
         return no_driver(err);
+    bool uses_card = owns_machine && is_built_in(p) && mac[0] != '\0';
+    if (uses_card && arm_card(p, mac, err) < 0)
+        return err_wrap(err, "%s must stay up, because no packet could wake it", host);
     if (p->command[0] != '\0')
         return run(p->command, "standby", host, NULL, err);
-    if (strcmp(p->driver, "bmc") == 0)
+    if (strcmp(p->driver, "bmc") == 0 && !uses_card)
         return run_poweroff(owns_machine, NULL, err);
     return run(SYSTEMCTL, "suspend", NULL, NULL, err);
 }
@@ -187,7 +235,7 @@ int power_driver_wake(const struct power_driver *p, const char *host, const char
         return run(p->command, "wake", host, mac, err);
     if (p->devices != NULL && mac[0] == '\0')
         return fence_driver_wake(p->devices, host, err);
-    if (strcmp(p->driver, "suspend") != 0)
+    if (!is_built_in(p))
         return no_driver(err);
     if (power_driver_mac(mac, binary, err) < 0)
         return err_wrap(err, "%s cannot be woken", host);

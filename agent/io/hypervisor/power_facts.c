@@ -6,7 +6,11 @@
 #include "agent/io/host/bmc_monitor.h"
 #include "agent/io/host/device_files.h"
 #include "agent/io/host/dmi.h"
+#include "agent/io/host/lasting_mounts.h"
+#include "agent/io/host/other_guests.h"
 #include "agent/io/host/own_work.h"
+#include "agent/io/host/probe.h"
+#include "agent/io/host/served_disks.h"
 #include "agent/io/host/storage/served_storage.h"
 #include "proto/base/clock.h"
 #include "proto/base/installed.h"
@@ -18,7 +22,7 @@
 
 struct power_facts {
     char *directory;
-    bool wakes_through_bmcs;
+    const struct power_driver *driver;
     bool examines_machine;
     Skein__Machine *machine;
     pthread_mutex_t lock; /* protects the members below */
@@ -27,15 +31,17 @@ struct power_facts {
     int64_t directory_version;
     char **bmcs, **serves;
     size_t n_bmcs, n_serves;
-    struct err own_work; /* ERR_OK: none */
+    struct err own_work, other_guest; /* ERR_OK: none */
+    Skein__WakeCard *card;            /* or NULL */
+    char *broadcast_network;          /* or NULL */
 };
 
-struct power_facts *power_facts_new(const char *device_directory, bool wakes_through_bmcs,
+struct power_facts *power_facts_new(const char *device_directory, const struct power_driver *driver,
                                     const char *host, const char *state_dir, bool examines_machine)
 {
     struct power_facts *facts = xcalloc(1, sizeof *facts);
     facts->directory = copy_or_null(device_directory);
-    facts->wakes_through_bmcs = wakes_through_bmcs;
+    facts->driver = driver;
     facts->examines_machine = examines_machine;
     facts->machine = examines_machine ? dmi_read_machine() : NULL;
     _cleanup_(freep) char *program = installed_path("lib/skein/skein-bmc");
@@ -53,6 +59,8 @@ void power_facts_free(struct power_facts *facts)
     texts_free(facts->serves, facts->n_serves);
     bmc_monitor_free(facts->monitor);
     machine_free(facts->machine);
+    skein__wake_card__free_unpacked(facts->card, NULL);
+    free(facts->broadcast_network);
     pthread_mutex_destroy(&facts->lock);
     free(facts->directory);
     free(facts);
@@ -93,12 +101,27 @@ static void refresh(struct power_facts *facts)
     }
     if (facts->monitor != NULL)
         bmc_monitor_set_hosts(facts->monitor, facts->bmcs, facts->n_bmcs, clock_mono());
+    free(facts->broadcast_network);
+    facts->broadcast_network = power_driver_find_broadcast_network(facts->driver);
     if (facts->examines_machine) {
         texts_free(facts->serves, facts->n_serves);
         facts->n_serves = served_storage_list("", &facts->serves);
-        facts->own_work = (struct err){0};
+        served_disks_add("", &facts->serves, &facts->n_serves);
+        facts->own_work = facts->other_guest = (struct err){0};
         own_work_check("", &facts->own_work);
+        other_guests_check("", &facts->other_guest);
+        skein__wake_card__free_unpacked(facts->card, NULL);
+        facts->card = power_driver_find_card(facts->driver);
     }
+}
+
+/* These are not cached, because a woken host takes no VMs until its mounts are back. The service's
+ * own table also has the mounts of its sandbox. */
+static void add_mounts(Skein__HostCapability *capability)
+{
+    _cleanup_(freep) char *mounts = probe_read_text("/proc/1/mounts");
+    if (mounts != NULL)
+        capability->n_mounts = lasting_mounts_list(mounts, &capability->mounts);
 }
 
 void power_facts_add(struct power_facts *facts, const Skein__BmcTurns *turns,
@@ -110,12 +133,19 @@ void power_facts_add(struct power_facts *facts, const Skein__BmcTurns *turns,
         bmc_monitor_report(facts->monitor, turns, clock_mono(), capability);
     if (facts->machine != NULL)
         capability->machine = CODEC_COPY(facts->machine);
-    if (facts->wakes_through_bmcs)
+    if (power_driver_get_device_directory(facts->driver) != NULL)
         for (size_t i = 0; i < facts->n_bmcs; i++)
             ARRAY_PUSH(capability->bmcs, capability->n_bmcs, xstrdup(facts->bmcs[i]));
     for (size_t i = 0; i < facts->n_serves; i++)
         ARRAY_PUSH(capability->serves, capability->n_serves, xstrdup(facts->serves[i]));
     if (facts->own_work.code != ERR_OK)
         capability->own_work = text_label(facts->own_work.msg, OWN_WORK_MAX);
+    if (facts->other_guest.code != ERR_OK)
+        capability->other_guest = text_label(facts->other_guest.msg, CODEC_NAME_MAX);
+    if (facts->card != NULL)
+        capability->wake_card = CODEC_COPY(facts->card);
+    capability->broadcast_network = copy_or_null(facts->broadcast_network);
     pthread_mutex_unlock(&facts->lock);
+    if (facts->examines_machine)
+        add_mounts(capability);
 }

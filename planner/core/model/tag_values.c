@@ -44,6 +44,15 @@ static int check_served(const char *key, const char *value, struct err *err)
                    key, value, key);
 }
 
+static int check_wake_on_lan(const char *key, const char *value, struct err *err)
+{
+    if (strcmp(value, TAG_WAKE_ON_LAN_ON) == 0)
+        return 0;
+    return err_set(err, ERR_INVALID,
+                   "the tag %s=%.40s would have no effect; see: skein power wake-on-lan --help",
+                   key, value);
+}
+
 static int check_flag(const char *key, const char *value, struct err *err)
 {
     static const char *const words[] = {"yes", "no", "true", "false"};
@@ -113,6 +122,8 @@ static const struct known_tag {
 } known[] = {
     {"standby", TAG_HOST, check_standby},
     {"storage.served", TAG_HOST, check_served},
+    {TAG_STANDBY_IGNORE, TAG_HOST, NULL},
+    {TAG_WAKE_ON_LAN, TAG_HOST, check_wake_on_lan},
     {TAG_VOTER, TAG_HOST, check_voter},
     {TAG_COOLING_ZONE, TAG_HOST, check_failure_domain},
     {TAG_CPU_LIMIT, TAG_HOST, NULL}, /* tag_check() checks the value */

@@ -9,6 +9,12 @@
 #define TAG_VOTER "voter"
 #define TAG_VOTER_PREFERRED "preferred"
 
+/* The host tag of skein power wake-on-lan. */
+#define TAG_WAKE_ON_LAN "power.wake_on_lan"
+#define TAG_WAKE_ON_LAN_ON "on"
+/* The host tag that lists the pools, mounts and networks that a standby may lose. */
+#define TAG_STANDBY_IGNORE "standby.ignore"
+
 /* Refuses a value that Skein would ignore. */
 int tag_value_check(enum tag_kind kind, const char *key, const char *value, struct err *err);
 /* Fails if the key is probably meant for Skein, but has no effect. Users may choose any key, so

@@ -21,7 +21,9 @@
 
 #define ANSWER_MAX (64u << 10)
 #define PATIENCE_S 2
-#define DEPTH_MAX 8 /* the kernel's limit for stacked devices */
+#define DEPTH_MAX 8                    /* the kernel's limit for stacked devices */
+#define ATTRIBUTE_PERMANENT_ADDRESS 54 /* IFLA_PERM_ADDRESS, which headers before Linux 5.6 lack   \
+                                        */
 
 /* A list of netlink attributes, or the payload of one. An absent attribute has the length 0. */
 struct payload {
@@ -80,6 +82,9 @@ static void read_link(const struct nlmsghdr *h, struct link *ret)
     *ret = (struct link){.index = (uint32_t)m->ifi_index,
                          .loopback = (m->ifi_flags & IFF_LOOPBACK) != 0};
     copy_attribute(list, IFLA_IFNAME, ret->name, sizeof ret->name - 1);
+    copy_attribute(list, IFLA_ADDRESS, ret->address, sizeof ret->address);
+    copy_attribute(list, ATTRIBUTE_PERMANENT_ADDRESS, ret->permanent_address,
+                   sizeof ret->permanent_address);
     copy_attribute(list, IFLA_MTU, &ret->mtu, sizeof ret->mtu);
     copy_attribute(list, IFLA_MASTER, &ret->master, sizeof ret->master);
     copy_attribute(find_attribute(list, IFLA_LINKINFO), IFLA_INFO_KIND, ret->kind,

@@ -18,10 +18,14 @@ struct switch_uplink {
     bool is_ovn;            /* the bridge is OVN's integration bridge */
 };
 
+#define LINK_ADDRESS_SIZE 6
+
 struct link {
     char name[IF_NAMESIZE];
     char kind[16]; /* "bridge", "openvswitch", "vlan", "tun"; "": a card */
-    uint32_t mtu;  /* 0: not said */
+    unsigned char address[LINK_ADDRESS_SIZE];
+    unsigned char permanent_address[LINK_ADDRESS_SIZE]; /* zeros: unknown */
+    uint32_t mtu;                                       /* 0: not said */
     uint32_t index;
     uint32_t master;    /* the index of the bridge or bond that it is a part of; 0: of none */
     uint32_t parent;    /* the index of the device below a VLAN or macvlan; otherwise 0 */

@@ -13,6 +13,7 @@
 
 #define RESOURCE_PERIOD 15000    /* pools and networks change rarely, and cost a call each */
 #define CAPABILITY_PERIOD 600000 /* an upgrade of QEMU is found by then */
+#define SUSPENSION_LEAST_MS 500
 #define EDITS_TIMEOUT_MS 500
 #define LEFTOVERS_TIMEOUT_MS 2000
 
@@ -124,6 +125,10 @@ static int refresh_host(struct observer *o, virConnectPtr conn, struct err *err)
     /* An admin who has repaired a pool should not have to wait for the next period. */
     if (has_pool_fault(o->facts) || has_pool_mount_changed(o->facts))
         o->facts_at = 0;
+    /* The period does not pass during a suspension, after which the host is compared. */
+    msec suspended_ms = clock_since_power() - clock_mono();
+    if (suspended_ms - o->suspended_ms >= SUSPENSION_LEAST_MS)
+        o->facts_at = 0;
     if (have_shared_mounts_changed(o->facts)) {
         o->facts_at = 0;
         o->mounts_changed_in = o->round;
@@ -150,6 +155,7 @@ static int refresh_host(struct observer *o, virConnectPtr conn, struct err *err)
     o->facts->pools = pools;
     o->facts->capability = TAKE_PTR(cap);
     o->facts_at = now;
+    o->suspended_ms = suspended_ms;
     return 0;
 }
 

@@ -116,6 +116,7 @@ struct observer {
     struct pacemaker pacemaker;
     struct host_load load;
     msec capability_at, facts_at;
+    msec suspended_ms; /* the time that the machine had spent in suspension at facts_at */
     uint64_t contents_stamp;
     uint64_t mounts_changed_in; /* the round that last found other shared mounts */
     int64_t huge_pools_kib;

@@ -305,6 +305,86 @@ static void only_a_working_command_passes_a_drill(void **state _unused_)
     }
 }
 
+/* hv3 returns from a wake test with this capability, and a clock that is `ahead`. */
+static void expect_wake_test(Skein__HostCapability *before, Skein__HostCapability *after,
+                             msec ahead, const char *difference)
+{
+    struct fixture f;
+    begin(&f);
+    assert_ok(apply(&f, test_permit(NOW, f.p, "s1-1", 1, 1)), &f.err);
+    Skein__Entry *announcement = report(&f, "s1-1", A(RUNNING), "hv3");
+    skein__host_capability__free_unpacked(announcement->report->host->capability, NULL);
+    announcement->report->host->capability = CODEC_COPY(before);
+    assert_ok(apply(&f, announcement), &f.err);
+
+    struct node_conf conf = state_conf;
+    conf.stale_after = 15000;
+    conf.clock_skew_limit = 2000;
+    struct step s = {.now = {.mono = 100000, .wall = NOW + 10000}, .conf = &conf};
+    const struct plan_item *wake = plan_item(f.p, "s2-1");
+    struct view *view = view_new();
+    Skein__ActionReport end = SKEIN__ACTION_REPORT__INIT;
+    CODEC_SET(&end, state, A(SUCCEEDED));
+    CODEC_SET(&end, started_at_ms, NOW);
+    CODEC_SET(&end, ended_at_ms, (uint64_t)s.now.wall);
+    assert_true(wake_proof_awaits_host(&s, view, f.st, f.p, wake, &end));
+
+    Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
+    Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
+    summary.host = after->host = (char *)"hv3";
+    CODEC_SET(&summary, told_at_ms, (uint64_t)(s.now.wall + ahead));
+    detail.summary = &summary;
+    detail.capability = after;
+    view_peer(view, "hv3", true, s.now);
+    view_detail(view, &detail, s.now, false);
+    assert_int_equal(wake_proof_awaits_host(&s, view, f.st, f.p, wake, &end), difference != NULL);
+    end.ended_at_ms -= MINUTE;
+    assert_false(wake_proof_awaits_host(&s, view, f.st, f.p, wake, &end));
+
+    char text[ERR_MSG_MAX] = "";
+    wake_proof_compare_host(&s, view, f.st, f.p, wake, &end, text);
+    wake_proof_judge_report(f.p, wake, &end);
+    assert_int_equal(end.state, difference != NULL ? A(FAILED) : A(SUCCEEDED));
+    assert_int_equal(end.wake == SKEIN__WAKE_OUTCOME__WAKE_PROVEN, difference == NULL);
+    assert_non_null(strstr(text, or_empty(difference)));
+    view_free(view);
+    state_free(f.st);
+}
+
+static void a_host_that_returns_changed_fails_its_wake_test(void **state _unused_)
+{
+    char *networks[] = {(char *)"br0", (char *)"docker0"}, *mount = (char *)"/srv";
+    char *fault = (char *)"fault:ssd/it has stopped; start it";
+    Skein__Pool pool = SKEIN__POOL__INIT, *pools = &pool;
+    Skein__HostNetwork up = SKEIN__HOST_NETWORK__INIT, down, *ups = &up, *downs = &down;
+    Skein__HostCapability before = SKEIN__HOST_CAPABILITY__INIT, after;
+    pool.name = (char *)"ssd";
+    up.name = networks[0];
+    up.uplink = (char *)"up";
+    down = up;
+    down.uplink = (char *)"none";
+    before.storage = &pools;
+    before.mounts = &mount;
+    before.connectivity = &ups;
+    before.n_storage = before.n_mounts = before.n_connectivity = 1;
+    before.networks = networks;
+    before.n_networks = 2;
+
+    after = before;
+    after.n_networks = 1;
+    expect_wake_test(&before, &after, 1000, NULL);
+    expect_wake_test(&before, &after, -120 * MINUTE, "its clock is 7200 s slow");
+    after.connectivity = &downs;
+    expect_wake_test(&before, &after, 0, "network br0 has lost its uplink");
+    after.n_networks = after.n_mounts = 0;
+    after.offers = &fault;
+    after.n_offers = 1;
+    expect_wake_test(&before, &after, 0,
+                     "storage pool ssd is unusable (it has stopped), the mount at /srv is missing, "
+                     "network br0 is missing");
+    expect_wake_test(&after, &after, 0, NULL);
+}
+
 static void what_a_host_says_of_others_is_not_kept(void **state)
 {
     (void)state;
@@ -511,6 +591,7 @@ int main(void)
         cmocka_unit_test(a_drill_proves_that_a_host_wakes),
         cmocka_unit_test(a_woken_host_stays_in_standby_until_its_hypervisor_responds),
         cmocka_unit_test(only_a_working_command_passes_a_drill),
+        cmocka_unit_test(a_host_that_returns_changed_fails_its_wake_test),
         cmocka_unit_test(what_a_host_says_of_others_is_not_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

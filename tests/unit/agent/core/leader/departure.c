@@ -232,6 +232,32 @@ static void the_remaining_hosts_must_carry_the_load(void **state _unused_)
     expect(&f, DEPARTURE_UPDATE, "need 120 %");
 }
 
+static void a_packet_needs_a_working_card_and_a_sender_in_its_subnet(void **state _unused_)
+{
+    struct cluster_facts f = make_facts("off");
+    Skein__WakeCard card = SKEIN__WAKE_CARD__INIT;
+    f.hosts[3].power = (char *)"suspend";
+    f.hosts[3].wake_card = &card;
+    f.hosts[3].wake_mac = (char *)"52:54:00:00:00:04";
+    card.network = (char *)"192.0.2.0/24";
+    f.hosts[0].broadcast_network = (char *)"198.51.100.0/24";
+    expect(&f, DEPARTURE_WAKE_TEST, "same subnet");
+    f.hosts[0].broadcast_network = card.network;
+    expect(&f, DEPARTURE_STANDBY, NULL);
+    card.obstacle = (char *)"the card eno1 has no link";
+    expect(&f, DEPARTURE_WAKE_TEST, "eno1 has no link");
+    expect(&f, DEPARTURE_UPDATE, NULL);
+}
+
+static void another_guest_prevents_only_a_standby(void **state _unused_)
+{
+    struct cluster_facts f = make_facts("command");
+    f.hosts[3].other_guest = (char *)"it runs the guest desktop";
+    expect(&f, DEPARTURE_STANDBY, "desktop");
+    expect(&f, DEPARTURE_WAKE_TEST, "desktop");
+    expect(&f, DEPARTURE_UPDATE, NULL);
+}
+
 static void one_host_stays_awake_in_a_segment_without_a_voter(void **unused _unused_)
 {
     struct cluster_facts f = make_facts("suspend");
@@ -274,6 +300,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_of_three_voters_may_sleep),
+        cmocka_unit_test(a_packet_needs_a_working_card_and_a_sender_in_its_subnet),
+        cmocka_unit_test(another_guest_prevents_only_a_standby),
         cmocka_unit_test(own_work_keeps_a_host_up),
         cmocka_unit_test(a_quorum_in_one_room_matters_if_it_is_avoidable),
         cmocka_unit_test(a_remaining_host_must_have_the_bmc),

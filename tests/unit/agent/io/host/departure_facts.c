@@ -5,7 +5,10 @@
 
 #include "agent/io/base/command_run.h"
 #include "agent/io/host/departure_hook.h"
+#include "agent/io/host/lasting_mounts.h"
+#include "agent/io/host/other_guests.h"
 #include "agent/io/host/own_work.h"
+#include "agent/io/host/served_disks.h"
 #include "agent/io/host/storage/served_health.h"
 #include "agent/io/host/storage/served_storage.h"
 #include "proto/base/texts.h"
@@ -27,6 +30,7 @@ static void assert_served(const char *expected)
     _cleanup_(buf_done) struct buf text = {0};
     char **services;
     size_t n = served_storage_list(root, &services);
+    served_disks_add(root, &services, &n);
     for (size_t i = 0; i < n; i++)
         buf_addf(&text, "%s ", services[i]);
     texts_free(services, n);
@@ -41,6 +45,55 @@ static void servers_count_but_clients_and_idle_services_do_not(void **state _unu
     run_in_root("echo /srv >var/lib/nfs/etab; echo ceph-osd >proc/2/comm;"
                 "mkdir sys/kernel/config/target/iscsi/iqn.2026-01.com.example:vms");
     assert_served("Ceph NFS iSCSI ");
+}
+
+static void a_disk_counts_if_other_machines_can_reach_it(void **state _unused_)
+{
+    run_in_root(
+        "rm -rf proc sys; mkdir -p proc/7/fd proc/7/net sys/kernel/config/nvmet/ports/1/subsystems;"
+        "echo qemu-nbd >proc/7/comm; ln -s 'socket:[42]' proc/7/fd/5;"
+        "echo '0: 0100007F:2A39 00000000:0000 0A 0:0 00:0 0 0 0 42 1' >proc/7/net/tcp;"
+        "echo '1: 00000000:0016 00000000:0000 0A 0:0 00:0 0 0 0 43 1' >>proc/7/net/tcp");
+    assert_served("");
+    run_in_root("sed -i s/0100007F/00000000/ proc/7/net/tcp;"
+                "touch sys/kernel/config/nvmet/ports/1/subsystems/vms");
+    assert_served("NBD NVMe-oF ");
+    run_in_root("rm -r proc sys");
+}
+
+static void only_guests_of_other_programs_count(void **state _unused_)
+{
+    struct err err = {0};
+    run_in_root("mkdir -p proc/10 proc/11 proc/12 run/libvirt/qemu;"
+                "printf '%s\\0' /usr/bin/qemu-system-x86_64 -name guest=web,debug-threads=on "
+                ">proc/10/cmdline;"
+                "printf '%s\\0' qemu-system-x86_64 -S -machine none,accel=kvm >proc/11/cmdline;"
+                "printf '%s\\0' man qemu-system-x86_64 >proc/12/cmdline");
+    assert_err(other_guests_check(root, &err), &err, ERR_CONFLICT,
+               "web (qemu-system-x86_64, process 10)");
+    run_in_root("printf 10 >run/libvirt/qemu/web.pid");
+    assert_ok(other_guests_check(root, &err), &err);
+    run_in_root("printf '%s\\0' '[lxc monitor] /var/lib/incus/containers dns' >proc/12/cmdline");
+    assert_err(other_guests_check(root, &err), &err, ERR_CONFLICT, "dns (LXC, process 12)");
+    run_in_root("rm -r proc/10 proc/11 proc/12");
+}
+
+static void only_lasting_mounts_are_compared(void **state _unused_)
+{
+    char **points;
+    size_t n = lasting_mounts_list("/dev/sdb1 /srv/data xfs rw 0 0\n"
+                                   "/dev/sdc1 /media/stick vfat rw 0 0\n"
+                                   "tmpfs /scratch tmpfs rw 0 0\n"
+                                   "systemd-1 /mnt/iso autofs rw 0 0\n"
+                                   "filer:/iso /mnt/iso nfs4 rw 0 0\n"
+                                   "/etc/auto.net /net autofs rw 0 0\n"
+                                   "filer:/home /net/filer nfs4 rw 0 0\n",
+                                   &points);
+    assert_int_equal(n, 3);
+    assert_string_equal(points[0], "/mnt/iso");
+    assert_string_equal(points[1], "/net");
+    assert_string_equal(points[2], "/srv/data");
+    texts_free(points, n);
 }
 
 static void the_script_can_keep_the_host_up(void **state _unused_)
@@ -136,6 +189,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(servers_count_but_clients_and_idle_services_do_not),
+        cmocka_unit_test(a_disk_counts_if_other_machines_can_reach_it),
+        cmocka_unit_test(only_guests_of_other_programs_count),
+        cmocka_unit_test(only_lasting_mounts_are_compared),
         cmocka_unit_test(the_script_can_keep_the_host_up),
         cmocka_unit_test(a_package_manager_counts_while_it_holds_its_lock),
         cmocka_unit_test(only_blocking_locks_on_power_count),

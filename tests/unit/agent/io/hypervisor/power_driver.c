@@ -35,7 +35,7 @@ static void a_command_is_told_what_to_do(void **state)
     assert_non_null(fgets(text, sizeof text, f));
     fclose(f);
     assert_string_equal(text, "3 wake hv3 52:54:00:12:34:56\n");
-    assert_ok(power_driver_standby(p, "hv1", false, &err), &err);
+    assert_ok(power_driver_standby(p, "hv1", "", false, &err), &err);
     f = fopen(said, "r");
     assert_non_null(f);
     assert_non_null(fgets(text, sizeof text, f));
@@ -50,7 +50,7 @@ static void what_it_says_last_is_why_it_failed(void **state)
     struct err err;
     struct power_driver *p =
         with_script("command", "echo trying >&2; echo 'no such chassis' >&2; exit 3");
-    assert_true(power_driver_standby(p, "hv1", false, &err) < 0);
+    assert_true(power_driver_standby(p, "hv1", "", false, &err) < 0);
     assert_int_equal(err.code, ERR_HYPERVISOR);
     assert_non_null(strstr(err.msg, "standby failed: no such chassis"));
     power_driver_free(p);
@@ -69,7 +69,7 @@ static void a_host_without_a_driver_switches_nothing(void **state)
     struct err err;
     struct power_driver *p = power_driver_new(&(struct power_driver_conf){
         .driver = "off", .command = "", .broadcast = "127.0.0.1", .mesh = ""});
-    assert_true(power_driver_standby(p, "hv1", false, &err) < 0);
+    assert_true(power_driver_standby(p, "hv1", "", false, &err) < 0);
     assert_int_equal(err.code, ERR_UNSUPPORTED);
     assert_true(power_driver_wake(p, "hv1", "52:54:00:12:34:56", &err) < 0);
     assert_int_equal(err.code, ERR_UNSUPPORTED);
@@ -83,7 +83,7 @@ static void a_program_may_suspend_the_host(void **state)
     (void)state;
     struct err err;
     struct power_driver *p = with_script("suspend", "echo \"no $1 of $2\" >&2; exit 1");
-    assert_true(power_driver_standby(p, "hv1", false, &err) < 0);
+    assert_true(power_driver_standby(p, "hv1", "", false, &err) < 0);
     assert_non_null(strstr(err.msg, "no standby of hv1"));
     assert_ok(power_driver_wake(p, "hv2", "52:54:00:12:34:ab", &err), &err);
     power_driver_free(p);
