@@ -117,13 +117,13 @@ check "agents have a snapshot" wait_until 30 agents_see
 # models, secrets and filters, how fast guests write); links to shared storage and uplinks, which only a host's own agent lists.
 # Only an agent reads libvirt's hooks and settings, the owners of files, and the version of a VM's QEMU from its log.
 lasting() {
-    jq -S '{limits, hosts: .hosts | map(
+    jq -S '{limits: .limits | del(.plan_actions, .plan_bytes), hosts: .hosts | map(
                 del(.observed_at, .net_mbps, .pressure, .cpu.used_cores, .memory.used_mib, .numa[]?.free_mib, .storage[].free_mib, .temperature.trend_celsius_per_min) |
                 del(.incarnation, .lock_manager, .voter, .failure_domain, .power, .memory.overcommit, .memory.reserved_mib) |
                 del(.cpu.features, .cpu.usable_models, .offers, .hooks, .interface_mbps, .zstd_mib_s) |
                 .connectivity = [.connectivity[]? | select(keys != ["name", "uplink"])]),
             vms: .vms | map(del(.cpu_used_cores, .cpu_steal_percent, .memory_used_mib, .io_mib_s, .iops, .net_mbps, .pressure) |
-                del(.cpu_without, .dirty_mib_s, .qemu) |
+                del(.cpu_without, .dirty_mib_s, .qemu, .idle_since) |
                 .needs = [.needs[]? | select(test("^(link|console|confinement|setting|writable|user|group|acl|owner|change)") | not)])}' "$1"
 }
 advice() {
