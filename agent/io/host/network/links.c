@@ -21,9 +21,9 @@
 
 #define ANSWER_MAX (64u << 10)
 #define PATIENCE_S 2
-#define DEPTH_MAX 8                    /* the kernel's limit for stacked devices */
-#define ATTRIBUTE_PERMANENT_ADDRESS 54 /* IFLA_PERM_ADDRESS, which headers before Linux 5.6 lack   \
-                                        */
+#define DEPTH_MAX 8 /* the kernel's limit for stacked devices */
+/* IFLA_PERM_ADDRESS, which headers before Linux 5.6 lack */
+#define ATTRIBUTE_PERMANENT_ADDRESS 54
 
 /* A list of netlink attributes, or the payload of one. An absent attribute has the length 0. */
 struct payload {
