@@ -19,11 +19,12 @@ set -eu
 . "$E2E/lib/kvm.sh"
 . "$E2E/hosts/80-kvm.d/setup.sh"
 . "$E2E/hosts/80-kvm.d/guests.sh"
+. "$E2E/hosts/80-kvm.d/difference.sh"
 . "$E2E/hosts/80-kvm.d/power.sh"
 . "$E2E/hosts/80-kvm.d/rdma.sh"
 . "$REPO/deploy/labs/shared.d/root.sh"
 
-STEPS=(repair setup migrate drain pressure standby fence ha thermal hugepages roll disk lvm linux outage rdma)
+STEPS=(repair setup migrate drain pressure standby fence ha thermal hugepages roll disk difference lvm linux outage rdma)
 
 usage() {
     echo "80-kvm.sh: $*" >&2
