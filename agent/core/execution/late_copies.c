@@ -5,6 +5,10 @@
 #include "proto/base/texts.h"
 
 #define BEGIN_MS 5000 /* the other host's answer is valid for this long */
+#define JOBS_MAX 8
+#define RETRY_MS 10000
+/* skein-hostd destroys no copy that has run for longer, because users may need its data. */
+#define GIVE_UP_MS (15 * (msec)60000)
 
 static void start_job(struct late_copy *c, struct step *s, enum hv_kind kind)
 {
@@ -19,29 +23,76 @@ static void start_job(struct late_copy *c, struct step *s, enum hv_kind kind)
     c->job = effect_job(s, OWNER_GATE, &job);
 }
 
+/* A copy that has stopped, or whose record has changed, needs no further check. */
+static void update_list(struct late_copies *l, const struct step *s,
+                        const struct reporter *reporter)
+{
+    const Skein__VmRecord *vm;
+    size_t cursor = 0;
+    for (size_t i = 0; i < l->n; i++)
+        l->items[i].is_listed = false;
+    while ((vm = reporter_next_late_copy(reporter, s->conf->host, &cursor)) != NULL) {
+        struct late_copy *c = FIND_BY_TEXT(l->items, l->n, uuid, vm->uuid);
+        if (c == NULL) {
+            c = ARRAY_APPEND(l->items, l->n, l->cap, (struct late_copy){.first_mono = s->now.mono});
+            snprintf(c->uuid, sizeof c->uuid, "%s", vm->uuid);
+            snprintf(c->vm, sizeof c->vm, "%s", vm->name);
+        }
+        if (c->job == 0)
+            snprintf(c->host, sizeof c->host, "%s", vm->host);
+        c->is_listed = true;
+    }
+    for (size_t i = l->n; i-- > 0;)
+        if (!l->items[i].is_listed && l->items[i].job == 0)
+            l->items[i] = l->items[--l->n];
+}
+
 void late_copies_tick(struct late_copies *l, struct step *s, const struct reporter *reporter)
 {
-    size_t cursor = 0;
-    while (l->n < LATE_COPIES_MAX) {
-        const Skein__VmRecord *vm = reporter_next_late_copy(reporter, s->conf->host, &cursor);
-        if (vm == NULL)
-            return;
-        if (FIND_BY_TEXT(l->items, l->n, uuid, vm->uuid) != NULL)
+    size_t n_jobs = 0;
+    update_list(l, s, reporter);
+    for (size_t i = 0; i < l->n; i++)
+        n_jobs += l->items[i].job != 0;
+    for (size_t i = 0; i < l->n && n_jobs < JOBS_MAX; i++) {
+        if (l->items[i].job != 0 || s->now.mono < l->items[i].next_mono)
             continue;
-        struct late_copy *c = &l->items[l->n++];
-        snprintf(c->uuid, sizeof c->uuid, "%s", vm->uuid);
-        snprintf(c->vm, sizeof c->vm, "%s", vm->name);
-        snprintf(c->host, sizeof c->host, "%s", vm->host);
-        start_job(c, s, HV_LOOK_REMOTE);
+        start_job(&l->items[i], s, HV_LOOK_REMOTE);
+        n_jobs++;
     }
 }
 
-static bool confirms_running_vm(const struct hv_result *result)
+static enum tri runs_on_other_host(const struct hv_result *result)
 {
-    if (result->err.code != ERR_OK || !result->seen.present)
+    if (result->err.code != ERR_OK)
+        return TRI_UNKNOWN;
+    if (!result->seen.present || result->seen.state == SKEIN__VM_STATE__VM_STOPPED)
+        return TRI_NO;
+    /* A pause ends, and a job may be a migration to this host. */
+    if (result->seen.state != SKEIN__VM_STATE__VM_RUNNING || result->seen.job)
+        return TRI_UNKNOWN;
+    return TRI_YES;
+}
+
+/* Returns true if the copy's check has ended. */
+static bool take_result(struct late_copy *c, struct step *s, const struct hv_result *result)
+{
+    bool is_last_attempt = s->now.mono - c->first_mono >= GIVE_UP_MS;
+    if (result->kind == HV_LOOK_REMOTE) {
+        enum tri runs = runs_on_other_host(result);
+        if (runs == TRI_YES)
+            start_job(c, s, HV_FORGET);
+        return runs == TRI_NO || (runs == TRI_UNKNOWN && is_last_attempt);
+    }
+    if (result->err.code == ERR_OK) {
+        effect_audit(s, "ha.copy_removed", "{s:s, s:s, s:s, s:s}", "vm", c->vm, "uuid", c->uuid,
+                     "removed", "second copy after a boot", "belongs_to", c->host);
+        return true;
+    }
+    /* ERR_CONFLICT means that this copy must not be destroyed. */
+    if (result->err.code != ERR_CONFLICT && !is_last_attempt)
         return false;
-    /* A job may be a migration to this host. */
-    return result->seen.state == SKEIN__VM_STATE__VM_RUNNING && !result->seen.job;
+    effect_notice(s, "the second copy of VM %s keeps running: %s", c->vm, result->err.msg);
+    return true;
 }
 
 bool late_copies_hv(struct late_copies *l, struct step *s, struct reporter *reporter,
@@ -50,16 +101,11 @@ bool late_copies_hv(struct late_copies *l, struct step *s, struct reporter *repo
     struct late_copy *c = FIND_BY_VALUE(l->items, l->n, job, result->job);
     if (c == NULL)
         return false;
-    if (result->kind == HV_LOOK_REMOTE && confirms_running_vm(result)) {
-        start_job(c, s, HV_FORGET);
-        return true;
+    c->job = 0;
+    c->next_mono = s->now.mono + RETRY_MS;
+    if (take_result(c, s, result)) {
+        reporter_end_late_copy(reporter, c->uuid);
+        *c = l->items[--l->n];
     }
-    if (result->kind == HV_FORGET && result->err.code == ERR_OK)
-        effect_audit(s, "ha.copy_removed", "{s:s, s:s, s:s, s:s}", "vm", c->vm, "uuid", c->uuid,
-                     "removed", "second copy after a boot", "belongs_to", c->host);
-    else if (result->kind == HV_FORGET)
-        effect_notice(s, "the second copy of VM %s keeps running: %s", c->vm, result->err.msg);
-    reporter_end_late_copy(reporter, c->uuid);
-    *c = l->items[--l->n];
     return true;
 }

@@ -3,23 +3,23 @@
  * A VM with local disks starts with its host, and waits for no voter. If a user has restored it on
  * another host meanwhile, it then runs twice. The reporter holds such a copy back from the
  * inventory, and the copy is destroyed if the other host's libvirt confirms that it runs the VM.
- * The definition and the disks stay. */
+ * The definition and the disks stay. A check without a clear answer is repeated. */
 #ifndef SKEIN_AGENT_CORE_EXECUTION_LATE_COPIES_H
 #define SKEIN_AGENT_CORE_EXECUTION_LATE_COPIES_H
 
 #include "agent/core/inventory/reporter.h"
 
-#define LATE_COPIES_MAX 8 /* that are checked at the same time */
-
 struct late_copy {
     char uuid[UUID_SIZE], vm[HV_NAME_MAX];
     char host[HV_NAME_MAX]; /* of the VM's record */
-    uint64_t job;
+    uint64_t job;           /* 0: the copy waits for its next check */
+    msec first_mono, next_mono;
+    bool is_listed; /* by the reporter, in this tick */
 };
 
 struct late_copies {
-    struct late_copy items[LATE_COPIES_MAX];
-    size_t n;
+    struct late_copy *items; /* owned */
+    size_t n, cap;
 };
 
 void late_copies_tick(struct late_copies *l, struct step *s, const struct reporter *reporter);

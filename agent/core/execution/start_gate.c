@@ -76,6 +76,7 @@ void start_gate_free(struct start_gate *g)
     if (g == NULL)
         return;
     free(g->obsolete.copies);
+    free(g->late.items);
     free(g->boot.vms);
     parking_done(&g->parking);
     for (size_t i = 0; i < g->n; i++)
