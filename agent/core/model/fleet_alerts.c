@@ -45,14 +45,17 @@ void fleet_add_alerts(struct fleet_model *fleet, const struct state *state, cons
     _cleanup_(json_decrefp) json_t *known = json_object();
     size_t n_alerts = state_alerts(state, &alerts);
     for (size_t i = 0; i < n_alerts; i++) {
-        Skein__Alert *alert = alerts[i];
+        const Skein__Alert *alert = alerts[i];
         if (!state_alert_fires(alert, now->wall) ||
             !is_admitted(state, alert, policy, now->wall, known))
             continue;
         struct model_host *h = fleet_find_host(fleet, alert->host);
         if (h == NULL)
             continue;
-        h->alerts = fleet_grow(fleet, h->alerts, h->n_alerts, sizeof *h->alerts);
+        /* fleet_grow() would copy the list for each alert, because the labels grow in between. */
+        int n = h->n_alerts;
+        if ((n & (n - 1)) == 0) /* the capacity is a power of two */
+            h->alerts = arena_copy_array(&fleet->arena, h->alerts, n, MAX(n, 1), sizeof *h->alerts);
         h->alerts[h->n_alerts++] = convert_alert(fleet, alert, now);
     }
 }
