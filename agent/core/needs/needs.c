@@ -3,6 +3,7 @@
 #include "agent/core/fleet/reports.h"
 #include "agent/core/needs/drains.h"
 #include "agent/core/needs/recover_priv.h"
+#include "agent/core/needs/starts.h"
 #include "agent/core/needs/stopped_vms.h"
 #include "agent/core/needs/wake_duty.h"
 
@@ -78,13 +79,14 @@ void needs_tick(struct needs *needs, struct step *s, const struct view *view,
     if (pass.can_plan)
         check_any_host_is_known(&pass, &why);
     note_stop(&needs->stop, &why, s->now.mono);
-    needs_state_restarts(&pass);
+    needs_state_starts(&pass);
     wake_duty_state_needs(&pass);
     if (why.code == ERR_OK)
         needs_state_policies(&pass);
     needs_state_requests(&pass);
     needs_state_returns(&pass);
-    needs_state_stopped_vms(&pass);
+    if (pass.can_plan)
+        needs_release_stopped_vms(&pass);
     needs_state_site_waves(&pass);
     need_queue_serve(&needs->queue, needs->term, s, &pass);
     json_decref(pass.site_drains);

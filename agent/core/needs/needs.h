@@ -123,7 +123,6 @@ void needs_state_policies(struct needs_pass *pass);
 
 /* ---- recover.c ---- */
 
-void needs_state_restarts(struct needs_pass *pass);
 /* True if the next step of a restart should not wait for the next tick. */
 bool needs_is_recovering(struct needs *needs, const struct step *s, const struct state *state);
 /* Why no plan restarts this VM although the inventory allows it; NULL if nothing is in the way. */

@@ -1,6 +1,6 @@
 /* needs/recover.c - makes the plans that restart interrupted VMs.
  *
- * A VM is due when the inventory allows its restart and no open plan starts it. The plans in the
+ * A VM is due when state/starts.h selects it and no open plan starts it. The plans in the
  * replicated state are the only memory of earlier attempts, so a new leader continues where the old
  * one stopped. A failed start is not retried within its plan: the next plan avoids that host for a
  * while. A VM without a suitable host waits, and is planned again until a host can take it. */
@@ -116,7 +116,7 @@ static void start_round(struct needs *needs, struct step *s, const struct view *
     recovery_end_round(r, &err);
 }
 
-static msec plan_restarts(struct needs_pass *pass, const struct need *need _unused_)
+msec recovery_plan_round(struct needs_pass *pass, const struct need *need _unused_)
 {
     if (pass->needs->recovery.is_planning ||
         !term_knows_fleet(pass->needs->term, pass->s, pass->view) ||
@@ -126,19 +126,17 @@ static msec plan_restarts(struct needs_pass *pass, const struct need *need _unus
     return 0; /* the next VM that goes down must not wait */
 }
 
-void needs_state_restarts(struct needs_pass *pass)
+bool recovery_is_round_due(struct needs_pass *pass)
 {
-    static const struct producer producer = {RECOVERY_KEY, plan_restarts};
     struct leader_recovery *recovery = &pass->needs->recovery;
     const struct ha *ha = state_ha(pass->state);
     Skein__VmRecord *const *down;
     if (ha_consent(ha) == NULL || ha_down_vms(ha, &down) == 0) {
         json_decref(TAKE_PTR(recovery->waiting));
         recovery->returning_since = 0;
-        return;
+        return false;
     }
-    if (pass->s->now.mono >= recovery->next || recovery->index != state_index(pass->state))
-        need_queue_state(&pass->needs->queue, &producer, WORK_RECOVERY, NULL, NULL);
+    return pass->s->now.mono >= recovery->next || recovery->index != state_index(pass->state);
 }
 
 /* The entries that lead from a proof to the first permits follow each other at once. After that,

@@ -1,7 +1,7 @@
 /* needs/recover_attempts.c - derives constraints on a VM's restart from earlier attempts. */
 #include "agent/core/ha/failures.h"
 #include "agent/core/needs/recover_priv.h"
-#include "agent/core/state/disk_moves.h"
+#include "agent/core/state/starts.h"
 #include "proto/base/sorted.h"
 
 #define AVOID_FIRST_MS 2000 /* doubles with each failure of a VM on the same host */
@@ -52,13 +52,12 @@ size_t recovery_find_vm_restart_attempts(const struct recovery_round *r, const c
 
 bool recovery_vm_needs_restart(const struct recovery_round *r, const Skein__VmRecord *vm)
 {
-    struct err err;
-    if (vm->definition == NULL || ha_check_restart(state_ha(r->state), vm, &err) < 0)
+    if (state_choose_start_method(r->state, vm, r->s->now.wall) != START_METHOD_RECOVERY)
         return false;
     for (size_t i, end = recovery_find_vm_restart_attempts(r, vm->uuid, &i); i < end; i++)
         if (r->attempts[i].open)
             return false;
-    return disk_move_check_restart(r->state, vm, &err) == 0;
+    return true;
 }
 
 /* A request resets the attempts. For example, a cluster start follows the starts that the shutdown

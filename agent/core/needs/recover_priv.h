@@ -43,6 +43,11 @@ struct recovery_round {
 
 /* ---- recover.c ---- */
 
+/* Also forgets the waiting VMs once no VM is down. */
+bool recovery_is_round_due(struct needs_pass *pass);
+msec recovery_plan_round(struct needs_pass *pass,
+                         const struct need *need); /* see struct producer */
+
 struct recovery_round *recovery_new_round(struct needs *needs, struct step *s,
                                           const struct view *view, const struct state *state);
 void recovery_release_round(struct recovery_round *r);

@@ -6,7 +6,7 @@
 #include "agent/core/needs/needs.h"
 #include "agent/core/needs/returns.h"
 #include "agent/core/needs/start_plan.h"
-#include "agent/core/needs/stopped_vms.h"
+#include "agent/core/needs/starts.h"
 #include "agent/core/orders/spread_request.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/planning/placement.h"

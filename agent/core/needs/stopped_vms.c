@@ -1,25 +1,15 @@
 #include "agent/core/needs/stopped_vms.h"
 
 #include "agent/core/fleet/reports.h"
-#include "agent/core/ha/single_copy.h"
 #include "agent/core/needs/stopped_vms_0_7.h"
-#include "agent/core/planning/start_order.h"
-#include "agent/core/state/cluster.h"
 #include "agent/core/state/desired.h"
 #include "agent/core/state/disk_moves.h"
 #include "agent/core/state/hosts.h"
 #include "proto/json_read.h"
-#include "proto/plan_classes.h"
 
-#define PRODUCER "start"
 #define RELEASE_KEY "release"
 #define RELEASES_MAX 500   /* in one log entry */
-#define REQUEST_MAX 1000   /* VMs; the worker skips those that cannot start */
 #define DEAD_HOST_MS 30000 /* outlasts a restart of the host's agent */
-#define RETRY_MS 10000
-#define RETRY_MS_PER_HOST 30 /* a snapshot costs more in a large cluster */
-
-/* ---- releases ---- */
 
 struct releases {
     Skein__VmRelease items[RELEASES_MAX], *pointers[RELEASES_MAX];
@@ -94,9 +84,13 @@ static bool needs_recovery(const struct needs_pass *pass, const Skein__VmRecord 
     return disk_move_check_restart(pass->state, vm, &ignored) == 0;
 }
 
-static void release_vms(struct needs_pass *pass)
+void needs_release_stopped_vms(struct needs_pass *pass)
 {
     struct releases list;
+    if (state_cluster_version(pass->state) < CLUSTER_VERSION_0_8) {
+        needs_0_7_forget_stopped_vms(pass);
+        return;
+    }
     list.n = 0;
     for (struct governed_cursor at = {0}; state_next_governed_vm(pass->state, &at);) {
         if (!desired_is_stopped_by_skein(&at.desired) && !desired_is_stopping(&at.desired))
@@ -133,172 +127,4 @@ void needs_release_for_policy(struct needs_pass *pass, const char *policy, const
     }
     snprintf(key, sizeof key, RELEASE_KEY " %s", policy);
     propose_releases(pass->needs->term, pass->s, key, &list);
-}
-
-/* ---- starts ---- */
-
-static bool awaits_start(const struct needs_pass *pass, const struct governed_cursor *at)
-{
-    const struct view_host *host;
-    if (!state_stop_has_ended(pass->state, &at->desired) || at->vm->missing)
-        return false;
-    const Skein__VmDetail *vm = view_vm(pass->view, at->vm->uuid, &host);
-    /* The last list of a failed host can still show the VM from before its restart elsewhere. */
-    if (vm != NULL && vm->state != SKEIN__VM_STATE__VM_STOPPED && view_reachable(host))
-        return false;
-    return pass->s->now.wall >= state_get_start_retry_time(pass->state, &at->desired);
-}
-
-static bool is_host_in_service(const struct state *state, const char *host)
-{
-    if (state_get_cluster_shutdown_or_start(state) != NULL)
-        return false;
-    return !admin_drains(state_admin(state), host) &&
-           admin_host_state(state_admin(state), host) != SKEIN__HOST_STATE__HOST_MAINTENANCE;
-}
-
-static bool is_coming(const struct state *state _unused_, const Skein__VmRecord *vm)
-{
-    return desired_awaits_own_host(vm);
-}
-
-/* Returns true if the VM's host works after the failure, and may start the VM now. */
-static bool can_resume(const struct needs_pass *pass, const Skein__VmRecord *vm)
-{
-    const Skein__VmDetail *seen = NULL;
-    struct err why;
-    if (!desired_awaits_own_host(vm) || vm->n_holders > 0)
-        return false;
-    /* A VM that has crashed in a migration may have left its current disks on the other host. */
-    if (vm->state == HA_RECORD(CRASHED) && vm->destination != NULL)
-        return false;
-    if (!is_host_in_service(pass->state, vm->host) ||
-        pass->s->now.wall < state_get_start_retry_time(pass->state, vm->desired))
-        return false;
-    msec since = reports_since_wall(pass->s, (msec)vm->down_since_ms);
-    if (reports_find_vm(view_find(pass->view, vm->host), pass->s, vm->uuid, since, &seen) !=
-            TRI_YES ||
-        seen->state != SKEIN__VM_STATE__VM_STOPPED)
-        return false;
-    if (single_copy_check_unattended_start(state_ha(pass->state), vm->uuid, vm->host, vm->disks,
-                                           &why) < 0)
-        return false;
-    const struct start_order_context order = {pass->needs->planning->start_order, pass->s,
-                                              pass->view, pass->state, is_coming};
-    return start_order_check_dependencies_ready(&order, vm, seen, &why) == 0;
-}
-
-/* `planned` is that of list_planned_vms(), or NULL. */
-static json_t *list_resuming_vms(const struct needs_pass *pass, const json_t *planned)
-{
-    json_t *uuids = json_array();
-    Skein__VmRecord *const *down;
-    size_t n = ha_down_vms(state_ha(pass->state), &down);
-    for (size_t i = 0; i < n && json_array_size(uuids) < REQUEST_MAX; i++)
-        if (json_object_get(planned, down[i]->uuid) == NULL && can_resume(pass, down[i]))
-            json_array_append_new(uuids, json_string(down[i]->uuid));
-    return uuids;
-}
-
-/* The hosts need a moment to report what an action has done. */
-static bool is_open_or_recent(const struct step *s, const struct plan *p,
-                              const struct plan_item *item)
-{
-    if (plan_state_ended(p->state))
-        return term_is_recent(s, p->changed_at, 0);
-    return !plan_action_ended(plan_item_state(item)) ||
-           term_is_recent(s, (msec)item->report->ended_at_ms, 0);
-}
-
-/* Returns {UUID: true} for the VMs that earlier start plans take care of. */
-static json_t *list_planned_vms(const struct needs_pass *pass)
-{
-    json_t *uuids = json_object();
-    FOR_EACH_PLAN (p, pass->state) {
-        if (work_kind_of(p->body) != WORK_START)
-            continue;
-        for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++)
-            if (i->move->type != PLAN_WAKE && is_open_or_recent(pass->s, p, i))
-                json_object_set_new(uuids, i->move->uuid, json_true());
-    }
-    return uuids;
-}
-
-static json_t *list_booting_hosts(const struct state *state)
-{
-    json_t *hosts = json_array();
-    const struct plan *p = state_find_plan_waking_for_starts(state);
-    for (size_t i = 0; p != NULL && i < p->body->n_moves; i++)
-        if (p->body->moves[i].type == PLAN_WAKE)
-            json_array_append_new(hosts, json_string(p->body->moves[i].to));
-    return hosts;
-}
-
-static json_t *describe_end_of_stop(const Skein__DesiredState *stop)
-{
-    if (stop->source == DECIDED_BY(POLICY))
-        return json_sprintf("policy %s is no longer on, so the VMs that it stopped start again",
-                            stop->by);
-    return json_sprintf("the drain of %s has ended, so the VMs that it stopped start again",
-                        stop->by);
-}
-
-/* Returns NULL if every VM that should start has a plan. */
-static json_t *make_request(const struct needs_pass *pass)
-{
-    _cleanup_json_ json_t *planned = list_planned_vms(pass);
-    _cleanup_json_ json_t *interrupted = list_resuming_vms(pass, planned);
-    _cleanup_json_ json_t *vms = json_copy(interrupted);
-    json_t *reason = NULL;
-    struct governed_cursor at = {0};
-    while (json_array_size(vms) < REQUEST_MAX && state_next_governed_vm(pass->state, &at)) {
-        if (json_object_get(planned, at.vm->uuid) != NULL || !awaits_start(pass, &at))
-            continue;
-        json_array_append_new(vms, json_string(at.vm->uuid));
-        if (reason == NULL)
-            reason = describe_end_of_stop(&at.desired);
-    }
-    if (json_array_size(vms) == 0)
-        return NULL;
-    return json_pack("{s:s, s:s, s:O, s:O, s:o, s:o*}", "kind", "start", "class", PLAN_CLASS_START,
-                     "vms", vms, "interrupted", interrupted, "booting",
-                     list_booting_hosts(pass->state), "reason", reason);
-}
-
-static msec plan_starts(struct needs_pass *pass, const struct need *need)
-{
-    if (!needs_can_plan_request(pass))
-        return NEED_KEEPS_TURN;
-    json_t *request = make_request(pass);
-    if (request == NULL) {
-        free(TAKE_PTR(pass->needs->start_obstacle));
-        return NEED_KEEPS_TURN;
-    }
-    needs_plan_request(pass, need, "planner", request);
-    return timer_period(&pass->s->now, RETRY_MS) + (msec)view_count(pass->view) * RETRY_MS_PER_HOST;
-}
-
-void needs_state_stopped_vms(struct needs_pass *pass)
-{
-    static const struct producer producer = {PRODUCER, plan_starts};
-    if (!pass->can_plan)
-        return;
-    if (state_cluster_version(pass->state) >= CLUSTER_VERSION_0_8)
-        release_vms(pass);
-    else
-        needs_0_7_forget_stopped_vms(pass);
-    _cleanup_json_ json_t *resuming = list_resuming_vms(pass, NULL);
-    bool is_needed = json_array_size(resuming) > 0;
-    for (struct governed_cursor at = {0}; !is_needed && state_next_governed_vm(pass->state, &at);)
-        is_needed = awaits_start(pass, &at);
-    if (is_needed)
-        need_queue_state(&pass->needs->queue, &producer, WORK_START, NULL, NULL);
-    else
-        free(TAKE_PTR(pass->needs->start_obstacle));
-}
-
-void needs_note_start_obstacle(struct needs *needs, const char *obstacle)
-{
-    if (strcmp(needs->requests.scope, PRODUCER) == 0)
-        replace_copy(&needs->start_obstacle, obstacle);
 }

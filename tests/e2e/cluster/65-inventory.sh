@@ -5,7 +5,7 @@
 # needs: lab
 # duration: 80
 # covers: agent/core/ha/ agent/core/inventory/ agent/core/restart/ agent/core/fleet/remembered agent/core/leader/inventory
-# covers: agent/core/execution/boot_starts agent/io/hypervisor/start_gate agent/core/needs/stopped_vms
+# covers: agent/core/execution/boot_starts agent/io/hypervisor/start_gate agent/core/needs/starts
 # covers: agent/core/execution/late_copies
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

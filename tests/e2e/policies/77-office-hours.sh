@@ -4,7 +4,7 @@
 #
 # needs: lab
 # duration: 300
-# covers: policies/office_hours agent/core/state/desired agent/core/ha/desired agent/io/libvirt/vm/autostart agent/core/needs/stopped_vms planner/worker/evaluate/vm_
+# covers: policies/office_hours agent/core/state/desired agent/core/ha/desired agent/io/libvirt/vm/autostart agent/core/needs/stopped_vms agent/core/needs/starts planner/worker/evaluate/vm_
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
