@@ -141,6 +141,13 @@ static bool is_start_known(const struct sim *s, int vm, int host)
     return all_is_well(s, host) && s->now - s->all->vms[vm].ran_at[host] >= FIRST_REPORT_MS;
 }
 
+static void trace_policies(struct sim *s)
+{
+    _cleanup_json_ json_t *status = days_get_status(s);
+    JSON_EACH (policy, json_at(status, "policies"))
+        SIM_TRACE(s, "policy %s: %s", text_of(policy, "name"), text_of(policy, "outcome"));
+}
+
 static void check_vm(struct sim *s, int vm, const json_t *health, msec elapsed)
 {
     struct all_vm *v = &s->all->vms[vm];
@@ -158,6 +165,7 @@ static void check_vm(struct sim *s, int vm, const json_t *health, msec elapsed)
     _cleanup_(buf_done) struct buf codes = {0};
     JSON_EACH (finding, health)
         buf_addf(&codes, " %s(%s)", text_of(finding, "code"), text_of(finding, "about"));
+    trace_policies(s);
     all_require(s, T_HEALTH, false, "%s is down, but no finding says so:%s", s->vm_names[vm],
                 or_empty(codes.data));
 }

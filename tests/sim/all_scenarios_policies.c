@@ -295,6 +295,32 @@ static void deaf_guest_delays_only_itself(struct sim *s)
     EXPECT_WITHIN(s, MINUTE, !has_finding(s, "SKEIN_SHUTDOWN_IGNORED"));
 }
 
+static void delay_plans_on_hv2(struct sim *s)
+{
+    pin_vms(s);
+    all_set_gates(s, json_pack("[{s:s, s:[s], s:[s], s:i}]", "name", "notice", "classes",
+                               "optimise", "hosts", "hv2", "notice_seconds", 2 * NOTICE_S));
+}
+
+static void waiting_start_delays_only_itself(struct sim *s)
+{
+    tag_vm(s, 0, NAME);
+    tag_vm(s, 1, NAME);
+    s->ha->vms[1].shut_down = true;
+    close_office(s);
+    activate(s, switching_policy);
+    EXPECT_WITHIN(s, 7 * MINUTE, ha_running_on(s, 0) < 0 && ha_running_on(s, 1) < 0);
+    tag_vm(s, 0, NULL);
+    run_for(s, MINUTE);
+    s->ha->vms[1].start_requested = true;
+    open_office(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, has_plan_in(s, ALL_PLAN(APPROVED)));
+    tag_vm(s, 0, NAME);
+    EXPECT_WITHIN(s, NOTICED_MS, ha_running_on(s, 0) == HV4);
+    EXPECT(s, ha_running_on(s, 1) < 0);
+    EXPECT_WITHIN(s, 5 * MINUTE, ha_running_on(s, 1) == HV2);
+}
+
 /* ---- migrations ---- */
 
 static void migrations_of_reverted_policy(struct sim *s)
@@ -333,6 +359,8 @@ const struct all_scenario all_policy_scenarios[] = {
     {"booting-guest-is-asked-again", 4, "", "44", .play = booting_guest_is_asked_again},
     {"deaf-guest-is-drained", 4, "", "44", .play = deaf_guest_is_drained},
     {"deaf-guest-delays-only-itself", 4, "", "44", .play = deaf_guest_delays_only_itself},
+    {"waiting-start-delays-only-itself", 4, "", "42", .play = waiting_start_delays_only_itself,
+     .arrange = delay_plans_on_hv2},
     {"start-for-a-time", 4, "", "44", .play = start_for_a_time},
     {"user-overtakes-start-of-policy", 4, "", "44", .play = user_overtakes_start_of_policy},
     {"stopped-vm-moves-with-virsh", 4, "", "44", .play = stopped_vm_moves_with_virsh},

@@ -102,7 +102,47 @@ static void delay_starts_on_hv2(struct sim *s)
                                "hosts", "hv2", "notice_seconds", 240));
 }
 
+static void delay_restarts_on_hv5(struct sim *s)
+{
+    all_set_gates(s, json_pack("[{s:s, s:[s], s:[s], s:i}]", "name", "notice", "classes",
+                               "recovery", "hosts", "hv5", "notice_seconds", 180));
+}
+
+/* No agent has had contact with the destination since its own start. */
+static void restart_loses_its_destination(struct sim *s)
+{
+    for (int host = HV1; host <= HV3; host++)
+        send_for_hosts(s, "cordon", host);
+    ha_power_off(s, &s->hosts[HV4], 12 * MINUTE);
+    run_for(s, ALL_NOTICED_MS);
+    ha_confirm(s, HV4);
+    EXPECT_WITHIN(s, MINUTE, has_open_plan(s));
+    send_for_hosts(s, "restore", HV1);
+    restart_all_agents(s);
+    ha_power_off(s, &s->hosts[HV5], 12 * MINUTE);
+    EXPECT_WITHIN(s, 4 * MINUTE, ha_running_on(s, 0) == HV1);
+}
+
+static void vm_is_deleted_while_cluster_is_down(struct sim *s)
+{
+    shut_cluster_down(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV4) == 0);
+    run_for(s, ALL_NOTICED_MS);
+    agent_crash(s, &s->hosts[HV4], AGENT_RESTART_MS);
+    world_set(s, HV4, 0, (struct dom){0});
+    s->all->vms[0].is_deleted = true;
+    run_for(s, ALL_NOTICED_MS);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    run_for(s, 2 * MINUTE);
+    EXPECT(s, !has_progress(s, "start of the cluster", "guests"));
+    EXPECT(s, ha_running_on(s, 1) == HV4 && has_finding(s, "SKEIN_VMS_DOWN"));
+}
+
 const struct all_scenario all_start_scenarios[] = {
+    {"restart-loses-its-destination", 5, "ha", "4", .play = restart_loses_its_destination,
+     .arrange = delay_restarts_on_hv5},
+    {"vm-is-deleted-while-cluster-is-down", 4, "ha", "44",
+     .play = vm_is_deleted_while_cluster_is_down},
     {"unprotected-vm-keeps-crashing", 4, "", "4", .play = unprotected_vm_keeps_crashing},
     {"host-returns-in-freeze", 4, "", "42", .play = host_returns_in_freeze, .arrange = pin_vms},
     {"start-passes-waiting-start", 4, "", "42", .play = start_passes_waiting_start,

@@ -1,6 +1,7 @@
 /* all_told_causes.c - whether the cause that work names for its wait is true. */
 #include "agent/core/ha/desired.h"
 #include "agent/core/orders/tags.h"
+#include "tests/sim/all_placement.h"
 #include "tests/sim/all_told.h"
 
 #define HOUR_MS (60 * ALL_MINUTE_MS)
@@ -219,12 +220,26 @@ static bool is_used_by_other_plan(const struct sim *s, const struct plan *own, c
     return false;
 }
 
+/* Counts the other VMs for which open plans reserve memory on the move's destination. */
+static int count_planned_arrivals(const struct sim *s, const struct plan_move *m)
+{
+    int n = 0;
+    FOR_EACH_PLAN (p, s->witness)
+        FOR_EACH_ITEM (item, p)
+            n += all_plan_is_open(p) && item->move->type == PLAN_MIGRATE &&
+                 text_is(item->move->to, m->to) && !plan_action_ended(plan_item_state(item));
+    return n;
+}
+
 static bool is_forbidden(const struct sim *s, const struct plan_move *m)
 {
     int vm = sim_vm_index(s, m->uuid), to = sim_host_index(s, m->to);
     if (s->all->vms[vm].is_deleted)
         return true;
-    if (m->type != PLAN_MIGRATE)
+    if (m->type == PLAN_START &&
+        all_count_vms(s, to) + count_planned_arrivals(s, m) >= ALL_VMS_PER_HOST)
+        return true;
+    if (m->type != PLAN_MIGRATE && m->type != PLAN_START)
         return false;
     return !all_rules_allow(s, vm, to) || !all_room_is_cool(all_get_room(s, to));
 }

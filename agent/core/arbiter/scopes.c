@@ -6,16 +6,39 @@
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
+#define SLOW_START_MS 30000 /* most plans that only start VMs have ended by then */
+
 static bool is_approved_plan_of(const struct plan *p, const char *policy)
 {
     return !plan_state_ended(p->state) && !plan_state_waits(p->state) &&
            strcmp(p->body->policy, policy) == 0;
 }
 
-/* A plan that only waits for slow guests occupies nothing but their VMs. */
+/* A start can wait for hours, for a time window or for the copy of the VM's disks. */
+static bool start_plan_lingers(const struct plan *p, msec wall)
+{
+    if (!p->body->vm_power || is_within(wall, p->changed_at, SLOW_START_MS))
+        return false;
+    bool has_open_start = false;
+    for (const struct plan_item *item = p->items; item < p->items + p->body->n_moves; item++) {
+        if (plan_action_ended(plan_item_state(item)) || item->move->type == PLAN_MIGRATE)
+            continue;
+        if (item->move->type != PLAN_START)
+            return false;
+        has_open_start = true;
+    }
+    return has_open_start;
+}
+
+/* A plan that only waits for slow guests or slow starts occupies nothing but their VMs. */
+static bool lingers(const struct arbiter *a, const struct plan *p)
+{
+    return shutdown_plan_lingers(p, a->s->now.wall) || start_plan_lingers(p, a->s->now.wall);
+}
+
 static bool occupies_scope_of(const struct arbiter *a, const struct plan *p, const char *policy)
 {
-    return is_approved_plan_of(p, policy) && !shutdown_plan_lingers(p, a->s->now.wall);
+    return is_approved_plan_of(p, policy) && !lingers(a, p);
 }
 
 const struct plan *scopes_find_approved_plan(const struct state *state, const char *policy)
@@ -337,7 +360,7 @@ void scopes_mark_fleet(const struct arbiter *a, const char *policy, unsigned pri
         if (!is_approved_plan_of(p, policy))
             continue;
         /* Whatever its priority, the next plan must not ask the same guests again. */
-        if (shutdown_plan_lingers(p, a->s->now.wall)) {
+        if (lingers(a, p)) {
             keep_remaining_vms(a, p, fleet);
             continue;
         }

@@ -54,7 +54,10 @@ static bool restart_is_due(const struct drive *v)
         driver_found(v, runs ? SKIPPED : CANCELLED, runs ? ERR_OK : err.code, err.msg, "");
         return false;
     }
-    if (view_contact(to) != CONTACT_LOST)
+    /* A leader that has started since the host failed has never had contact with it. */
+    bool has_stayed_away = view_contact(to) == CONTACT_NONE && !reports_are_recent(to, v->s) &&
+                           term_knows_fleet(v->driver->term, v->s, v->view);
+    if (view_contact(to) != CONTACT_LOST && !has_stayed_away)
         return true;
     err_set(&err, ERR_UNAVAILABLE, "%s is unreachable", m->to);
     driver_found(v, CANCELLED, err.code, err.msg, "");

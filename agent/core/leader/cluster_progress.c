@@ -114,11 +114,16 @@ static bool is_on_written_off_host(const struct progress_context *c, const Skein
 static void describe_start(const struct progress_context *c, struct progress *ret)
 {
     struct progress_names starting = {0}, down = {0}, unknown = {0}, crashed = {0}, paused = {0};
+    struct progress_names missing = {0};
     const char *absent_host = NULL;
     bool can_start_any = false;
     Skein__VmRecord *const *records;
     for (size_t i = 0, n = ha_vms(state_ha(c->state), &records); i < n; i++) {
         const Skein__VmRecord *vm = records[i];
+        if (vm->missing && vm->state == HA_RECORD(CRASHED)) { /* only an operator restarts it */
+            progress_add_name(&missing, vm->name);
+            continue;
+        }
         if (desired_get_turn(vm) == CLUSTER_TURN(NONE) && !(ha_vm_is_down(vm) && vm->protect)) {
             if (ha_vm_is_down(vm))
                 progress_add_name(&down, vm->name);
@@ -150,6 +155,11 @@ static void describe_start(const struct progress_context *c, struct progress *re
                      "the cluster has started, but unprotected VMs are still down (%zu): %s",
                      down.n, down.text);
         ret->remedy = "start them with skein vm start, or run: skein ha acknowledge";
+    } else if (missing.n > 0) {
+        progress_set(ret, PROGRESS_INCOMPLETE, NULL,
+                     "the cluster has started, but VMs are no longer defined on any host (%zu): %s",
+                     missing.n, missing.text);
+        ret->remedy = "if they were deleted, run: skein ha acknowledge";
     } else if (unknown.n > 0) {
         progress_set(ret, PROGRESS_INCOMPLETE, NULL,
                      "the cluster has started, but VMs on hosts that do not report may be down "
