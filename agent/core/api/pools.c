@@ -167,8 +167,8 @@ void api_add_vm_disks(const struct api_context *c, json_t *vms)
 {
     JSON_EACH (o, vms) {
         const struct view_host *host = view_find(c->view, text_of(o, "host"));
-        const Skein__VmDetail *vm = view_vm_on(c->view, text_of(o, "host"), text_of(o, "uuid"));
-        if (vm != NULL && host->capability != NULL)
+        const Skein__VmDetail *vm;
+        if (reports_recall_vm(host, text_of(o, "uuid"), &vm) == TRI_YES && host->capability != NULL)
             add_disks(host->capability, vm, o);
     }
 }

@@ -206,8 +206,8 @@ static void mark_copied_disks(const struct api_context *c, json_t *vms)
     JSON_EACH (vm, vms) {
         if (json_integer_at_path(vm, "local_disk_mib") <= 0)
             continue;
-        const Skein__VmDetail *detail =
-            view_vm_on(c->view, text_of(vm, "host"), text_of(vm, "uuid"));
+        const Skein__VmDetail *detail;
+        reports_recall_vm(view_find(c->view, text_of(vm, "host")), text_of(vm, "uuid"), &detail);
         enum storage_local rule = storage_get_local_disk_rule(state_settings(c->state), detail);
         if (storage_local_allows_copy(rule, &drain))
             json_object_set_new(vm, "drain_copies_disks", json_true());

@@ -4,6 +4,7 @@
 
 #include "agent/core/execution/action.h"
 #include "agent/core/execution/guest_check.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/state.h"
 #include "proto/codec.h"
@@ -44,6 +45,12 @@ const char *exec_state_name(enum exec_state state)
 bool exec_transition_allowed(enum exec_state from, enum exec_state to)
 {
     return from < EXEC_STATE_COUNT && to < EXEC_STATE_COUNT && (allowed[from] & (1u << to)) != 0;
+}
+
+enum tri action_recall_vm(const struct exec *e, const struct action *a, const struct step *s,
+                          const Skein__VmDetail **ret_vm)
+{
+    return reports_recall_vm(view_find(e->view, s->conf->host), a->record->uuid, ret_vm);
 }
 
 bool action_is_terminal(const struct action *a)

@@ -261,6 +261,9 @@ struct exec {
 unsigned exec_moved_by_hand(const struct exec *e, const struct step *s);
 
 /* execution/action.c */
+/* Does this host's last list have the action's VM? See reports_recall_vm(). */
+enum tri action_recall_vm(const struct exec *e, const struct action *a, const struct step *s,
+                          const Skein__VmDetail **ret_vm);
 bool action_is_terminal(const struct action *a);
 bool action_has_started(const struct action *a); /* the hypervisor may have been told */
 void action_goto(struct action *a, struct step *s, enum exec_state to, const char *why);
@@ -414,7 +417,8 @@ bool carry_is(const struct action *a);
 bool carry_is_pending(const struct action *a, const struct step *s);
 /* Before anything is done to a VM: is it another manager's? Then it is carried from now on, or this
  * says why not; ERR_UNAVAILABLE: not yet. */
-int carry_choose(const struct exec *e, struct action *a, const struct step *s, struct err *err);
+int carry_choose(const struct exec *e, struct action *a, const Skein__VmDetail *vm,
+                 struct err *err);
 void carry_ask(const struct exec *e, struct action *a, struct step *s); /* when that is due */
 void carry_tick(struct action *a, struct step *s);                      /* RUNNING, ADOPTED */
 bool carry_reply(const struct exec *e, struct action *a, struct step *s, const char *from,

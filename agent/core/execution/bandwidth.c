@@ -10,11 +10,14 @@ static bool sends_shaped_data(const struct action *a)
 
 /* One for each copied disk, and one for the memory. The memory's share is unused during the disk
  * copy, which lets the other migration empty its socket sooner at the switchover. */
-static uint32_t count_connections(const struct exec *e, const struct action *a)
+static uint32_t count_connections(const struct exec *e, const struct action *a,
+                                  const struct step *s)
 {
-    const Skein__VmDetail *vm = view_vm_on(e->view, a->record->from, a->record->uuid);
+    const Skein__VmDetail *vm;
     uint32_t n = 1;
-    for (size_t i = 0; vm != NULL && i < vm->n_disks; i++)
+    if (action_recall_vm(e, a, s, &vm) != TRI_YES) /* a copy has at least one disk */
+        return n + (a->move.how.storage != MIGRATE_STORAGE_NONE);
+    for (size_t i = 0; i < vm->n_disks; i++)
         n += disk_is_copied(vm->disks[i], &a->move.how);
     return n;
 }
@@ -22,7 +25,8 @@ static uint32_t count_connections(const struct exec *e, const struct action *a)
 /* A shaper gives each connection an equal share. QEMU must not send the memory faster than that,
  * because the excess would wait in the socket and prolong the downtime. Another migration counts
  * from its start, so that the lower limit is in force before its first data. */
-static uint32_t planned_bandwidth(const struct exec *e, const struct action *a)
+static uint32_t planned_bandwidth(const struct exec *e, const struct action *a,
+                                  const struct step *s)
 {
     const struct migration_choice *how = &a->move.how;
     uint32_t connections = 1;
@@ -30,7 +34,7 @@ static uint32_t planned_bandwidth(const struct exec *e, const struct action *a)
         const struct action *other = e->actions[i];
         if (other != a && other->state == EXEC_RUNNING &&
             other->move.how.link_mbps == how->link_mbps)
-            connections += count_connections(e, other);
+            connections += count_connections(e, other, s);
     }
     if (connections == 1)
         return how->bandwidth_mib_s;
@@ -39,7 +43,7 @@ static uint32_t planned_bandwidth(const struct exec *e, const struct action *a)
 
 bool bandwidth_update_share(const struct exec *e, struct action *a, const struct step *s)
 {
-    uint32_t limit = s->conf->limit_mib_s, planned = planned_bandwidth(e, a);
+    uint32_t limit = s->conf->limit_mib_s, planned = planned_bandwidth(e, a, s);
     uint32_t had = a->move.bandwidth_mib_s;
     if (limit > 0) {
         uint32_t n = exec_moved_by_hand(e, s);

@@ -22,13 +22,9 @@ bool carry_is_pending(const struct action *a, const struct step *s)
            sat_sub(s->now.wall, (msec)a->record->ended_at_ms) < EXEC_KEEP;
 }
 
-int carry_choose(const struct exec *e, struct action *a, const struct step *s, struct err *err)
+int carry_choose(const struct exec *e, struct action *a, const Skein__VmDetail *vm, struct err *err)
 {
-    const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, a->record->uuid);
-    if (vm == NULL && s->conf->manager.name != NULL)
-        return err_set(err, ERR_UNAVAILABLE, "the state of %s has not been read yet",
-                       a->record->vm);
-    if (vm == NULL || vm->manager == NULL)
+    if (vm->manager == NULL)
         return 0;
     if (!vm->carried)
         return err_set_cause(err, ERR_INCOMPATIBLE, CAUSE_MANAGER,
@@ -80,7 +76,7 @@ static void keep_room(struct action *a, struct step *s)
 static bool is_at_rest(const struct action *a, const struct step *s, const struct view_host *own,
                        const Skein__VmDetail *seen)
 {
-    return action_is_terminal(a) && seen != NULL &&
+    return action_is_terminal(a) &&
            view_time_since(own, VIEW_LISTED_VMS, s->now) < s->now.mono - a->since_mono &&
            seen->carried && seen->n_blockers == 0;
 }
@@ -94,13 +90,14 @@ void carry_ask(const struct exec *e, struct action *a, struct step *s)
         return;
     keep_room(a, s);
     const struct view_host *own = view_find(e->view, s->conf->host);
-    const Skein__VmDetail *seen = view_vm_on(e->view, s->conf->host, a->record->uuid);
-    if (is_at_rest(a, s, own, seen)) {
+    const Skein__VmDetail *seen;
+    bool is_listed = action_recall_vm(e, a, s, &seen) == TRI_YES;
+    if (is_listed && is_at_rest(a, s, own, seen)) {
         c->ended = true;
         return;
     }
     Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT;
-    if (seen != NULL)
+    if (is_listed)
         vm = *seen;
     vm.uuid = a->record->uuid;
     vm.home = own != NULL ? (Skein__HostCapability *)own->capability : NULL;

@@ -6,6 +6,7 @@
 #include "agent/core/execution/action.h"
 #include "agent/core/execution/guest_check.h"
 #include "agent/core/execution/proof.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/concurrency.h"
 #include "agent/core/plan/cache.h"
 #include "agent/core/state/desired.h"
@@ -297,6 +298,41 @@ unsigned exec_moved_by_hand(const struct exec *e, const struct step *s)
     return n;
 }
 
+/* Does this host have the VM of the requested action? The request has not been verified yet. */
+static enum tri find_requested_vm(const struct exec *e, const struct step *s,
+                                  const Skein__StartAction *start, const Skein__VmDetail **ret_vm)
+{
+    _cleanup_(plan_body_freep) struct plan_body *body = NULL;
+    struct err ignored;
+    if (plan_cache_parse(s->plans, &start->body, s->now.mono, &body, &ignored) < 0)
+        return TRI_UNKNOWN;
+    const struct plan_move *move = plan_body_move(body, start->permit->action);
+    if (move == NULL || plan_move_is_power(move))
+        return TRI_NO;
+    const struct view_host *own = view_find(e->view, s->conf->host);
+    enum tri has_vm = reports_find_vm(own, s, move->uuid, REPORTS_ANY_TIME, ret_vm);
+    if (has_vm != TRI_NO)
+        return has_vm;
+    /* The VM may have arrived since a list that is older than the permit. */
+    msec permitted = reports_since_wall(s, sat_signed(start->permit->issued_at_ms));
+    return reports_has_listed_vms(own, permitted) ? TRI_NO : TRI_UNKNOWN;
+}
+
+/* A VM's hold, tags, manager and QEMU version can each forbid an action, so none may be unknown. */
+static int check_vm(const struct step *s, const struct plan_move *move, enum tri has_vm,
+                    const Skein__VmDetail *vm, struct err *err)
+{
+    bool brings_definition = move->definition != NULL || move->definition_digest != NULL;
+    if (has_vm == TRI_UNKNOWN && !brings_definition)
+        return err_set(err, ERR_UNAVAILABLE, "%s has not read the state of %s yet", s->conf->host,
+                       move->vm);
+    if (has_vm == TRI_YES && vm->manager != NULL && move->type != PLAN_MIGRATE)
+        return err_set(err, ERR_DENIED,
+                       "MANAGED: VM \"%s\" is managed by %s, so Skein does not %s it", move->vm,
+                       vm->manager, move->type == PLAN_START ? "start" : "stop");
+    return 0;
+}
+
 static int check_start(const struct exec *e, const struct step *s, const Skein__Permit *permit,
                        const struct plan_move *move, struct err *err)
 {
@@ -307,11 +343,6 @@ static int check_start(const struct exec *e, const struct step *s, const Skein__
         return err_set(err, ERR_UNAVAILABLE, "%s is entering standby", s->conf->host);
     if (plan_move_is_power(move))
         return power_check(e, s, move, err);
-    const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, move->uuid);
-    if (vm != NULL && vm->manager != NULL && move->type != PLAN_MIGRATE)
-        return err_set(err, ERR_DENIED,
-                       "MANAGED: VM \"%s\" is managed by %s, so Skein does not %s it", move->vm,
-                       vm->manager, move->type == PLAN_START ? "start" : "stop");
     for (size_t i = 0; i < e->n; i++) {
         const struct action *a = e->actions[i];
         bool busy = !action_is_terminal(a) && a->way != &power_way;
@@ -378,10 +409,9 @@ static msec deadline_before(const struct exec *e, const Skein__Permit *permit)
 }
 
 static bool qemu_has_defect(enum defect_id id, const struct view *view, const char *host,
-                            const char *uuid)
+                            const Skein__VmDetail *vm)
 {
     const struct view_host *own = view_find(view, host);
-    const Skein__VmDetail *vm = view_vm_on(view, host, uuid);
     if (own == NULL || own->capability == NULL)
         return false;
     const struct defect_host running =
@@ -421,12 +451,14 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     const struct plan_move *move = NULL;
     struct gate_verdict verdict;
     Skein__VmDefinition *definition = NULL;
+    const Skein__VmDetail *vm = NULL;
+    enum tri has_vm = find_requested_vm(e, s, start, &vm);
     if (verify_action(s, &start->body, start->approvals, start->n_approvals, permit,
-                      &(struct verify_facts){.view = e->view, .orders = state_admin(e->state)},
-                      &verdict, &body, &move, &err) < 0 ||
+                      &(struct verify_facts){.vm = vm, .orders = state_admin(e->state)}, &verdict,
+                      &body, &move, &err) < 0 ||
         check_budget(e, &verdict, body, move, &s->now, &err) < 0 ||
         verify_orders(s, e->state, body, move, permit, &err) < 0 ||
-        check_start(e, s, permit, move, &err) < 0 ||
+        check_start(e, s, permit, move, &err) < 0 || check_vm(s, move, has_vm, vm, &err) < 0 ||
         restart_verify(e, s, body, move, start, &definition, &err) < 0) {
         verify_refused(&e->refusals, s, "start.refused", from, permit, &err);
         effect_reply(s, from, id, NULL, &err);
@@ -453,9 +485,8 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
         a->move.how.zstd_level = 0;
     a->move.synchronous_writes = synchronous_writes;
     a->forbids_synchronous_writes =
-        qemu_has_defect(QEMU_SYNCHRONOUS_MIRROR_CRASHES, e->view, s->conf->host, move->uuid);
-    a->move.loses_writes =
-        qemu_has_defect(QEMU_MIRROR_LOSES_WRITES, e->view, s->conf->host, move->uuid);
+        qemu_has_defect(QEMU_SYNCHRONOUS_MIRROR_CRASHES, e->view, s->conf->host, vm);
+    a->move.loses_writes = qemu_has_defect(QEMU_MIRROR_LOSES_WRITES, e->view, s->conf->host, vm);
     a->reached_record_budget = reached_record_budget;
     a->move.privileged = verdict.has_threshold;
     if (definition != NULL)

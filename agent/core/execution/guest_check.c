@@ -8,10 +8,10 @@
 #define PROBES 6
 #define ADDRESSES_SIZE 512 /* eight IPv6 addresses with ports */
 
-void guest_check_prepare(const struct exec *e, struct action *a, const struct step *s)
+void guest_check_prepare(const struct exec *e, struct action *a, const struct step *s,
+                         const Skein__VmDetail *vm)
 {
-    const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, a->record->uuid);
-    if (vm == NULL || vm->n_networks == 0 || a->move.how.between_sites)
+    if (vm->n_networks == 0 || a->move.how.between_sites)
         return;
     const Skein__HostCapability *cap = view_find(e->view, s->conf->host)->capability;
     for (size_t i = 0; i < vm->n_networks; i++) {

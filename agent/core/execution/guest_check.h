@@ -8,7 +8,8 @@
 #include "agent/core/execution/action.h"
 
 /* Call this while the VM is still on this host. */
-void guest_check_prepare(const struct exec *e, struct action *a, const struct step *s);
+void guest_check_prepare(const struct exec *e, struct action *a, const struct step *s,
+                         const Skein__VmDetail *vm);
 
 /* Call this each time that the VM is seen on the destination, until it returns true. */
 bool guest_check_is_finished(struct action *a, struct step *s);

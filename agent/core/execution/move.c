@@ -110,15 +110,15 @@ static void wait_for_job(const struct exec *e, struct action *a, struct step *s,
 /* Decides how a VM without disk locks migrates. storage.unlocked requires a handover, which rules
  * out post-copy. An admin's exception also allows a migration without a handover. */
 static int choose_lock_handling(const struct exec *e, struct action *a, const struct step *s,
-                                const struct hv_seen *seen, struct err *err)
+                                const Skein__VmDetail *vm, const struct hv_seen *seen,
+                                struct err *err)
 {
     Skein__JournalRecord *r = a->record;
-    const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, r->uuid);
     bool runs = seen->state == SKEIN__VM_STATE__VM_RUNNING;
     bool postcopy = migrate_is_postcopy(a->move.how.mode);
     bool by_exception =
         admin_excepts(state_admin(e->state), r->uuid, ADMIN_WITHOUT_DISK_LOCK, s->now.wall);
-    bool by_rule = vm != NULL && vm->unlocked &&
+    bool by_rule = vm->unlocked &&
                    storage_allows_migration_without_locks(s->conf->settings, NULL, vm, s->now.wall);
     if (by_rule && postcopy && !by_exception)
         return err_set_cause(err, ERR_INCOMPATIBLE, "NO_DISK_LOCK",
@@ -145,8 +145,9 @@ static void looked(struct exec *e, struct action *a, struct step *s, const struc
     }
     if (!a->cancelled)
         a->outcome = (struct err){0};
-    const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, a->record->uuid);
-    if (vm != NULL && vm->pending && !a->cancelled) { /* its disks and locks are not known yet */
+    const Skein__VmDetail *vm;
+    bool is_listed = action_recall_vm(e, a, s, &vm) == TRI_YES;
+    if (!is_listed || (vm->pending && !a->cancelled)) { /* its disks and locks are not known yet */
         a->retry_mono = s->now.mono + EXEC_RETRY;
         return;
     }
@@ -162,7 +163,7 @@ static void looked(struct exec *e, struct action *a, struct step *s, const struc
         err_set(&err, ERR_CONFLICT, "%s is not running on this host: it is %s%s%s%s", a->record->vm,
                 settle_state_word(seen), seen->reason[0] != '\0' ? " (" : "", seen->reason,
                 seen->reason[0] != '\0' ? ")" : "");
-    if (err.code != ERR_OK || choose_lock_handling(e, a, s, seen, &err) < 0) {
+    if (err.code != ERR_OK || choose_lock_handling(e, a, s, vm, seen, &err) < 0) {
         action_undone(a, s, &err);
         return;
     }
@@ -172,10 +173,10 @@ static void looked(struct exec *e, struct action *a, struct step *s, const struc
     a->move.keeps_copies = storage_keeps_copies(s->conf->settings, vm);
     CODEC_SET(a->record, persistent, seen->persistent);
     view_find_way(e->view, &a->move);
-    guest_check_prepare(e, a, s);
+    guest_check_prepare(e, a, s, vm);
     action_goto(a, s, EXEC_PRECHECK,
                 offline ? "the VM is defined on this host" : "the VM runs on this host");
-    if (carry_choose(e, a, s, &err) < 0 || carry_is(a)) /* its manager checks by itself */
+    if (carry_choose(e, a, vm, &err) < 0 || carry_is(a)) /* its manager checks by itself */
         prechecked(e, a, s, &err);
     else
         main_job(a, s, HV_PRECHECK);
@@ -185,10 +186,13 @@ bool move_ask_hooks(const struct exec *e, struct action *a, struct step *s)
 {
     struct err err;
     _cleanup_(plan_body_freep) struct plan_body *body = NULL;
-    struct gate_facts facts = {.vm = view_vm_on(e->view, s->conf->host, a->record->uuid),
-                               .host = s->conf->own->capability};
+    struct gate_facts facts = {.host = s->conf->own->capability};
     if (a->hooks_asked)
         return false;
+    char *tagged_rules[GATES_MAX];
+    /* Only a start can concern a VM that this host does not have yet. */
+    bool is_unknown = action_recall_vm(e, a, s, &facts.vm) != TRI_YES && a->type != PLAN_START;
+    verify_add_tagged_rules(s, &facts, is_unknown, tagged_rules);
     a->hooks_asked = true;
     if (plan_cache_parse(s->plans, &a->record->body, s->now.mono, &body, &err) < 0)
         return false; /* it was read before */
@@ -268,10 +272,10 @@ void move_request_dest_reservation(struct action *a, struct step *s, Skein__VmDe
 
 static void ask_reserve(struct exec *e, struct action *a, struct step *s)
 {
-    const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, a->record->uuid);
+    const Skein__VmDetail *vm;
     a->retry_mono = s->now.mono + EXEC_RETRY;
-    if (vm == NULL || !vm->has_memory_mib || vm->pending) /* not examined yet */
-        return;
+    if (action_recall_vm(e, a, s, &vm) != TRI_YES || !vm->has_memory_mib || vm->pending)
+        return; /* it has not been examined yet */
     if (migrate_is_postcopy(a->move.how.mode) && !vm->postcopy_allowed) {
         struct err err;
         err_set(&err, ERR_DENIED, "%s does not allow post-copy (postcopy_allowed in its metadata)",
@@ -303,7 +307,8 @@ static bool is_unrecoverable_postcopy(const struct exec *e, const struct action 
 
 static void choose_connections(const struct exec *e, struct action *a, const struct step *s)
 {
-    const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, a->record->uuid);
+    const Skein__VmDetail *vm;
+    action_recall_vm(e, a, s, &vm); /* the guard assumes the worst of an unknown VM */
     uint32_t n = rekey_guard_choose_connections(&a->move.how, vm, a->reached_record_budget);
     if (n == 0 && is_unrecoverable_postcopy(e, a))
         n = 2; /* parallel connections imply pre-copy */

@@ -54,7 +54,8 @@ static void switch_over(struct action *a, struct step *s)
 static bool guard_key_update(const struct exec *e, struct action *a, struct step *s,
                              msec sample_age)
 {
-    const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, a->record->uuid);
+    const Skein__VmDetail *vm;
+    action_recall_vm(e, a, s, &vm); /* the guard assumes the worst of an unknown VM */
     enum rekey_advice advice =
         rekey_guard_check_progress(&a->move.how, vm, &a->progress, sample_age);
     if (advice == REKEY_CONTINUE || a->ladder.switched)

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/core/execution/reserve_priv.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/concurrency.h"
 #include "agent/core/sites/site_mapping.h"
 #include "agent/core/state/state.h"
@@ -290,12 +291,14 @@ static unsigned count_by_hand(const struct reserve *r, const struct step *s)
 static int check_others(const struct reserve *r, const struct step *s, const struct plan_move *move,
                         struct err *err)
 {
+    const struct view_host *own = view_find(r->view, s->conf->host);
     unsigned by_hand = count_by_hand(r, s), inflow = by_hand;
     for (size_t i = 0; i < r->n; i++) {
         const Skein__JournalRecord *record = r->holds[i]->record;
-        const Skein__VmDetail *here = view_vm_on(r->view, s->conf->host, record->uuid);
-        bool arrived =
-            here != NULL && reserve_takes_room(here) && here->state != SKEIN__VM_STATE__VM_INCOMING;
+        const Skein__VmDetail *here;
+        /* A VM counts as arriving unless it is known to have arrived. */
+        bool arrived = reports_recall_vm(own, record->uuid, &here) == TRI_YES &&
+                       reserve_takes_room(here) && here->state != SKEIN__VM_STATE__VM_INCOMING;
         bool is_replaced = move->definition_digest != NULL && !is_start(record);
         if (strcmp(record->uuid, move->uuid) == 0 && !is_replaced)
             return err_set(err, ERR_CONFLICT,

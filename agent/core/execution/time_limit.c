@@ -48,9 +48,15 @@ static bool may_still_be_zeroing(const struct exec *e, const struct action *a, c
 {
     if (!copies_disks(a))
         return false;
-    const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, a->record->uuid);
+    const Skein__VmDetail *vm;
+    enum tri is_listed = action_recall_vm(e, a, s, &vm);
+    if (is_listed == TRI_NO)
+        return false;
+    /* An agent that has just started can follow a copy before it has listed the VM's disks. */
+    if (is_listed == TRI_UNKNOWN)
+        return s->now.mono - a->since_mono < VIEW_BOOT_MS;
     int64_t mib = 0;
-    for (size_t i = 0; vm != NULL && i < vm->n_disks; i++)
+    for (size_t i = 0; i < vm->n_disks; i++)
         mib = sat_add(mib, (int64_t)(vm->disks[i]->capacity_bytes >> 20));
     return s->now.mono - a->since_mono < sat_mul(mib, ZEROING_MS_PER_MIB);
 }

@@ -1,6 +1,7 @@
 #include "agent/core/findings/defined_twice.h"
 
 #include "agent/core/fleet/remembered.h"
+#include "agent/core/fleet/reports.h"
 #include "proto/base/order.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
@@ -40,9 +41,10 @@ static bool examine(const struct view *view, const struct ha *ha, const char *uu
     *ret = (struct defined_twice){0};
     for (size_t i = 0; vm != NULL && i < view_count(view); i++) {
         const struct view_host *other = view_at(view, i);
-        const Skein__VmDetail *copy = view_vm_on(view, other->name, uuid);
-        if (other == host || copy == NULL || !is_shut_off(copy) ||
-            is_superseded(ha, uuid, other->name))
+        const Skein__VmDetail *copy;
+        if (other == host || reports_recall_vm(other, uuid, &copy) != TRI_YES)
+            continue;
+        if (!is_shut_off(copy) || is_superseded(ha, uuid, other->name))
             continue;
         if (ret->copy != NULL && ret->copy->last_run_ms >= copy->last_run_ms)
             continue;
@@ -246,7 +248,10 @@ int duplicate_vm_check_offline_move(const struct view *view, const struct ha *ha
                                     const char *to, struct err *err)
 {
     struct defined_twice d;
-    if (view_vm_on(view, to, uuid) != NULL || !examine(view, ha, uuid, &d) || !is_shut_off(d.vm))
+    const Skein__VmDetail *there;
+    if (reports_recall_vm(view_find(view, to), uuid, &there) == TRI_YES)
+        return 0;
+    if (!examine(view, ha, uuid, &d) || !is_shut_off(d.vm))
         return 0;
     return err_set(err, ERR_CONFLICT,
                    "VM %s is defined on both %s and %s; first remove the outdated definition (see "

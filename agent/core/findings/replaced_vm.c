@@ -1,6 +1,7 @@
 #include "agent/core/findings/replaced_vm.h"
 
 #include "agent/core/base/health.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/ha/deleted.h"
 #include "agent/core/ha/protection.h"
 #include "agent/core/ha/writers.h"
@@ -90,9 +91,9 @@ static void compare(const struct search *s, const Skein__DeletedVm *old,
     if (record == NULL || json_object_size(s->findings) >= s->max ||
         json_object_get(s->findings, record->uuid) != NULL)
         return;
-    const Skein__VmDetail *vm = view_vm_on(s->view, record->host, record->uuid);
-    if (vm == NULL) /* the tags in its metadata are not known */
-        return;
+    const Skein__VmDetail *vm;
+    if (reports_recall_vm(view_find(s->view, record->host), record->uuid, &vm) != TRI_YES)
+        return; /* the tags in its metadata are not known */
     _cleanup_(losses_done) struct losses lost = {.protection = has_lost_protection(s, old, record)};
     find_lost_tags(s->settings, old->uuid, vm, &lost);
     if (lost.tags.len == 0 && !lost.protection)

@@ -8,6 +8,22 @@
 
 /* ---- the list of VMs ---- */
 
+enum tri reports_recall_vm(const struct view_host *host, const char *uuid,
+                           const Skein__VmDetail **ret_vm)
+{
+    const struct host_evidence *e = evidence_of(host);
+    *ret_vm = NULL;
+    if (e->view == NULL)
+        return TRI_UNKNOWN;
+    for (const struct vm_copy *c = vm_index_find(&e->view->index, uuid); c != NULL; c = c->next) {
+        if (c->host == host) {
+            *ret_vm = c->vm;
+            return TRI_YES;
+        }
+    }
+    return e->detail_mono == 0 || e->has_partial_list ? TRI_UNKNOWN : TRI_NO;
+}
+
 bool reports_leader_lacks_list(const struct view_host *host)
 {
     const struct host_evidence *e = evidence_of(host);
@@ -188,13 +204,9 @@ msec reports_since_wall(const struct step *s, msec wall)
 enum tri reports_find_vm(const struct view_host *host, const struct step *s, const char *uuid,
                          msec since, const Skein__VmDetail **ret_vm)
 {
-    const struct host_evidence *e = evidence_of(host);
-    if (!reports_are_current(host, s) || e->listed_mono < since)
+    if (!reports_are_current(host, s) || evidence_of(host)->listed_mono < since)
         return TRI_UNKNOWN;
-    *ret_vm = view_vm_on(e->view, host->name, uuid);
-    if (*ret_vm != NULL)
-        return TRI_YES;
-    return e->has_partial_list ? TRI_UNKNOWN : TRI_NO;
+    return reports_recall_vm(host, uuid, ret_vm);
 }
 
 enum tri reports_has_vm(const struct view_host *host, const struct step *s, const char *uuid,

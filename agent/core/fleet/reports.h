@@ -82,6 +82,11 @@ bool reports_is_awake(const struct view_host *host, const struct step *s, msec s
 
 /* ---- the list of VMs, whatever the host's condition ---- */
 
+/* Did the host have the VM in its last list, however old that is? The answer is unknown if there is
+ * no list, or if a partial list lacks the VM. *ret_vm is NULL unless the answer is yes. Use this
+ * for a VM's properties, and reports_find_vm() for where the VM is now. */
+enum tri reports_recall_vm(const struct view_host *host, const char *uuid,
+                           const Skein__VmDetail **ret_vm);
 /* Returns true if this agent is the leader, and has received no list from the host as such. An
  * older list shows VMs that have moved since, and a missing one looks like an empty host. */
 bool reports_leader_lacks_list(const struct view_host *host);

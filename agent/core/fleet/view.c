@@ -660,12 +660,3 @@ const Skein__VmDetail *view_vm(const struct view *view, const char *uuid,
         *ret_host = where;
     return best;
 }
-
-const Skein__VmDetail *view_vm_on(const struct view *view, const char *host, const char *uuid)
-{
-    const struct view_host *h = view_find(view, host);
-    for (const struct vm_copy *c = vm_index_find(&view->index, uuid); c != NULL; c = c->next)
-        if (c->host == h)
-            return c->vm;
-    return NULL;
-}

@@ -107,10 +107,6 @@ const struct view_host *view_find(const struct view *view, const char *host);
 const Skein__VmDetail *view_vm(const struct view *view, const char *uuid,
                                const struct view_host **ret_host);
 
-/* Returns the VM as that host last described it, or NULL. NULL does not mean that the VM is absent,
- * which only reports_has_vm() can say. */
-const Skein__VmDetail *view_vm_on(const struct view *view, const char *host, const char *uuid);
-
 /* One that would be harmed if the host went down: it runs, is paused or arrives. NULL: none. */
 const Skein__VmDetail *view_active_vm(const struct view_host *host);
 

@@ -1,5 +1,6 @@
 #include "agent/core/model/connectivity.h"
 
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/reported.h"
 #include "planner/core/model/network.h"
 #include "proto/base/cause.h"
@@ -38,8 +39,10 @@ const Skein__VmDetail *connectivity_silent_vm(const struct view *view,
     if (guest->host == NULL || guest->uuid == NULL ||
         sat_sub(wall, (msec)guest->since_ms) > CONNECTIVITY_SILENCE_MS)
         return NULL;
-    const Skein__VmDetail *vm = view_vm_on(view, guest->host, guest->uuid);
-    if (vm == NULL || vm->name == NULL || vm->state == SKEIN__VM_STATE__VM_STOPPED)
+    const Skein__VmDetail *vm;
+    if (reports_recall_vm(view_find(view, guest->host), guest->uuid, &vm) != TRI_YES)
+        return NULL;
+    if (vm->name == NULL || vm->state == SKEIN__VM_STATE__VM_STOPPED)
         return NULL;
     return vm;
 }

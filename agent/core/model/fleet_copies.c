@@ -1,5 +1,6 @@
 #include "agent/core/model/fleet_copies.h"
 
+#include "agent/core/fleet/reports.h"
 #include "agent/core/orders/storage.h"
 #include "agent/core/storage/difference.h"
 #include "agent/core/storage/verbatim.h"
@@ -156,8 +157,8 @@ void fleet_add_kept_copies(struct fleet_model *fleet, const struct view *view,
     FOR_EACH_FLEET_VM (vm, fleet) {
         if (vm->n_files == 0 || vm->local_disk_mib <= 0)
             continue;
-        const Skein__VmDetail *detail = view_vm_on(view, vm->home_name, vm->uuid);
-        if (detail != NULL)
+        const Skein__VmDetail *detail;
+        if (reports_recall_vm(view_find(view, vm->home_name), vm->uuid, &detail) == TRI_YES)
             describe_vm(fleet, &f, detail, s, vm);
     }
     free(f.kept);

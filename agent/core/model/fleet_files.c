@@ -1,6 +1,7 @@
 #include "agent/core/model/fleet_files.h"
 
 #include "agent/core/base/hv_needs.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/reported.h"
 #include "agent/core/storage/verbatim.h"
 #include "planner/core/constraints/file_changes.h"
@@ -254,10 +255,10 @@ void fleet_add_files(struct fleet_model *fleet, const struct view *view)
     FOR_EACH_FLEET_VM (o, fleet) {
         if (o->local_disk_mib <= 0 && !o->need_texts.known)
             continue;
-        const Skein__VmDetail *vm = view_vm_on(view, o->home_name, o->uuid);
-        if (vm == NULL || vm->carried)
-            continue;
         const struct view_host *from = view_find(view, o->home_name);
+        const Skein__VmDetail *vm;
+        if (reports_recall_vm(from, o->uuid, &vm) != TRI_YES || vm->carried)
+            continue;
         add_disks(fleet, vm, from->capability, o);
         fleet_add_read_only_files(fleet, vm, from->capability, o);
         if (o->n_files > 0)
@@ -269,10 +270,12 @@ void fleet_add_files(struct fleet_model *fleet, const struct view *view)
 void fleet_add_disk_sizes(struct fleet_model *fleet, const struct view *view)
 {
     FOR_EACH_FLEET_VM (o, fleet) {
-        const Skein__VmDetail *vm = view_vm_on(view, o->home_name, o->uuid);
+        const Skein__VmDetail *vm;
+        if (reports_recall_vm(view_find(view, o->home_name), o->uuid, &vm) != TRI_YES)
+            continue;
         uint64_t largest = 0;
         int n = 0;
-        for (size_t k = 0; vm != NULL && k < vm->n_disks; k++) {
+        for (size_t k = 0; k < vm->n_disks; k++) {
             if (!disk_is_copied(vm->disks[k], verbatim_choose_full_copy(vm)))
                 continue;
             largest = MAX(largest, disk_copy_mib(vm->disks[k], verbatim_choose_full_copy(vm)));

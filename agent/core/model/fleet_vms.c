@@ -2,6 +2,7 @@
 #include "agent/core/base/arena_message.h"
 #include "agent/core/fleet/occupancy.h"
 #include "agent/core/fleet/remembered.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/fleet/second_copy.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/model/held_vms.h"
@@ -400,9 +401,9 @@ static const Skein__VmDetail *recall_vm(struct fleet_model *fleet, const Skein__
 static bool is_outdated(const struct ha *ha, const struct view_host *host,
                         const Skein__VmDetail *vm)
 {
-    const Skein__VmRecord *record = vm != NULL ? ha_vm(ha, vm->uuid) : NULL;
+    const Skein__VmRecord *record = ha_vm(ha, vm->uuid);
     if (record == NULL)
-        return vm == NULL;
+        return false;
     return strcmp(record->host, host->name) != 0 ||
            (record->state == HA_RECORD(RUNNING)) == (vm->state == SKEIN__VM_STATE__VM_STOPPED);
 }
@@ -419,8 +420,11 @@ static struct placed *place_vms(const struct view *view, const struct state *sta
         Skein__VmRecord *const *records = NULL;
         size_t n_records = away ? ha_vms_of(state_ha(state), host->name, &records) : 0;
         for (size_t k = 0; k < n_records; k++) {
-            if (strcmp(records[k]->host, host->name) != 0 ||
-                !is_outdated(state_ha(state), host, view_vm_on(view, host->name, records[k]->uuid)))
+            const Skein__VmDetail *listed;
+            if (strcmp(records[k]->host, host->name) != 0)
+                continue;
+            if (reports_recall_vm(host, records[k]->uuid, &listed) == TRI_YES &&
+                !is_outdated(state_ha(state), host, listed))
                 continue;
             const Skein__VmDetail *vm = recall_vm(fleet, records[k]);
             ARRAY_APPEND(all, n, cap, (struct placed){host, vm, sort_prefix(vm->uuid)});

@@ -67,8 +67,6 @@ static int find_facts(const struct step *s, const struct plan_body *body,
                                .one_person = true}; /* by its own roster */
     if (move != NULL && plan_move_is_power(move))
         return 0;
-    if (ret->vm == NULL && known->view != NULL && move != NULL)
-        ret->vm = known->find_vm(known->view, s->conf->host, move->uuid);
     if (move != NULL && move->type == PLAN_START && known->vm == NULL)
         return 0; /* the reservation repeats this check with the tags of the VM's definition */
     for (size_t i = 0; rules != NULL && ret->vm == NULL && i < rules->n; i++)
@@ -80,15 +78,15 @@ static int find_facts(const struct step *s, const struct plan_body *body,
     return 0;
 }
 
-/* Adds the approval rules that apply through signed tags; names holds their borrowed names. */
-static void add_tagged_rules(const struct step *s, struct gate_facts *facts, char *names[GATES_MAX])
+void verify_add_tagged_rules(const struct step *s, struct gate_facts *facts, bool is_vm_unknown,
+                             char *names[GATES_MAX])
 {
     const struct gate_rules *rules = trust_gates(s->conf->trust);
     const char *host =
         facts->host != NULL && facts->host->host != NULL ? facts->host->host : s->conf->host;
     facts->rules = names;
     for (size_t i = 0; rules != NULL && i < MIN(rules->n, (size_t)GATES_MAX); i++)
-        if (tags_vm_matches(s->conf->settings, &rules->rules[i], facts->vm) &&
+        if ((is_vm_unknown || tags_vm_matches(s->conf->settings, &rules->rules[i], facts->vm)) &&
             tags_host_matches(s->conf->settings, &rules->rules[i], host, facts->host))
             names[facts->n_rules++] = rules->rules[i].name;
 }
@@ -128,7 +126,7 @@ int verify_signed_action(const struct step *s, const ProtobufCBinaryData *body,
     if (rc < 0 || (rc = plan_cache_parse(s->plans, body, s->now.mono, &parsed, err)) < 0 ||
         (rc = find_facts(s, parsed, permit, known, &facts, err)) < 0)
         return rc;
-    add_tagged_rules(s, &facts, tagged_rules);
+    verify_add_tagged_rules(s, &facts, false, tagged_rules);
     size_t n_given = n_approvals;
     _cleanup_(freep) ProtobufCBinaryData *valid = without_revoked(s, approvals, &n_approvals);
     rc = gate_check_parsed(s->conf->trust, s->conf->cluster_uuid, parsed, valid, n_approvals,

@@ -32,15 +32,11 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
 {
     _cleanup_(plan_body_freep) struct plan_body *parsed = NULL;
     const struct plan_move *move = NULL;
-    struct verify_facts facts = *known;
-    facts.find_vm = view_vm_on;
-    int rc = verify_signed_action(s, body, approvals, n_approvals, permit, &facts, ret_verdict,
+    int rc = verify_signed_action(s, body, approvals, n_approvals, permit, known, ret_verdict,
                                   &parsed, &move, err);
     if (rc < 0)
         return rc;
     const Skein__VmDetail *vm = known->vm;
-    if (vm == NULL && known->view != NULL && !plan_move_is_power(move))
-        vm = view_vm_on(known->view, s->conf->host, move->uuid);
     if ((rc = check_hold(s, known->orders, parsed, move, vm, err)) < 0 ||
         (rc = storage_check_settings_allow_migration(s, known->orders, parsed, move, vm, err)) < 0)
         return rc;

@@ -16,13 +16,11 @@
 
 /* What this host knows by itself. */
 struct verify_facts {
-    const Skein__VmDetail
-        *vm;                 /* the move's VM as it was described; NULL: as this host sees it ... */
-    const struct view *view; /* ... here; others' word about it does not count */
+    /* The move's VM, as its host describes it. If this is NULL, the caller must not act on an
+     * existing VM, because its holds are not checked. */
+    const Skein__VmDetail *vm;
     const struct admin *orders;
     const Skein__HostCapability *host; /* whose tags gate rules go by; NULL: this host's */
-    /* Finds the VM in `view`. verify_action() sets it. */
-    const Skein__VmDetail *(*find_vm)(const struct view *view, const char *host, const char *uuid);
     /* Skips the check of the permit's age. skein-hostd sets this, because permits are unsigned. */
     bool signatures_only;
 };
@@ -45,6 +43,11 @@ int verify_signed_action(const struct step *s, const ProtobufCBinaryData *body,
                          const Skein__Permit *permit, const struct verify_facts *known,
                          struct gate_verdict *ret_verdict, struct plan_body **ret_body,
                          const struct plan_move **ret_move, struct err *err);
+
+/* Adds the approval rules that apply through signed tags; names holds their borrowed names. An
+ * unknown VM may have any tag. */
+void verify_add_tagged_rules(const struct step *s, struct gate_facts *facts, bool is_vm_unknown,
+                             char *names[GATES_MAX]);
 
 /* Returns true if a request to this host may omit the plan's body (plan/cache.h). */
 bool verify_can_omit_body(const struct view *view, const char *host,

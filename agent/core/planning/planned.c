@@ -18,11 +18,25 @@ static bool reserves(const struct plan *p, const struct plan_item *item)
            !plan_item_live(item) && !plan_action_ended(plan_item_state(item));
 }
 
-/* Returns the VM of the migration, or NULL if the source has not reported the VM's size. */
-static const Skein__VmDetail *find_vm(const struct view *view, const struct plan_move *move)
+/* Describes the VM of the migration in *ret, which borrows from the view. The inventory has the
+ * size of a VM that its source has not listed. Returns false if the VM has left, or has no known
+ * size. */
+static bool find_vm(const struct view *view, const struct state *state,
+                    const struct plan_move *move, Skein__VmDetail *ret)
 {
-    const Skein__VmDetail *vm = view_vm_on(view, move->from, move->uuid);
-    return vm != NULL && vm->has_vcpus && vm->has_memory_mib ? vm : NULL;
+    const Skein__VmDetail *listed;
+    enum tri is_listed = reports_recall_vm(view_find(view, move->from), move->uuid, &listed);
+    if (is_listed == TRI_YES) {
+        *ret = *listed;
+        return listed->has_vcpus && listed->has_memory_mib;
+    }
+    const Skein__VmRecord *record = ha_vm(state_ha(state), move->uuid);
+    if (is_listed == TRI_NO || record == NULL || !text_is(record->host, move->from))
+        return false;
+    skein__vm_detail__init(ret);
+    CODEC_SET(ret, vcpus, record->vcpus);
+    CODEC_SET(ret, memory_mib, record->memory_mib);
+    return record->memory_mib > 0;
 }
 
 /* ---- for placements ---- */
@@ -94,12 +108,12 @@ void planning_reserve_capacity_for_plans(const struct planning *planning, const 
             const struct plan_move *move = p->items[k].move;
             if (!reserves(p, &p->items[k]))
                 continue;
-            const Skein__VmDetail *vm = find_vm(view, move);
+            Skein__VmDetail vm;
             const struct view_host *source = view_find(view, move->from);
             if (view_reachable(source) && !reports_has_valid_list(source))
                 current = 0; /* repeat this update until the source has reported its VMs */
-            if (vm != NULL)
-                json_object_set_new(by_uuid, move->uuid, describe_move(planning, p, move, vm));
+            if (find_vm(view, state, move, &vm))
+                json_object_set_new(by_uuid, move->uuid, describe_move(planning, p, move, &vm));
         }
     reservations_set_planned_moves(planning->reservations, by_uuid, current);
 }
@@ -152,12 +166,12 @@ void planning_add_reservations_to_snapshot(const struct arbiter *a, const struct
             if (!reserves(p, &p->items[k]) || is_subject(state, purpose, p, move) ||
                 view_find(view, move->to) == NULL)
                 continue;
-            const Skein__VmDetail *vm = find_vm(view, move);
-            if (vm != NULL)
+            Skein__VmDetail vm;
+            if (find_vm(view, state, move, &vm))
                 json_array_append_new(list,
                                       json_pack("{s:s, s:s, s:I, s:I}", "host", move->to, "vm",
-                                                move->uuid, "vcpus", (json_int_t)vm->vcpus,
-                                                "memory_mib", (json_int_t)vm->memory_mib));
+                                                move->uuid, "vcpus", (json_int_t)vm.vcpus,
+                                                "memory_mib", (json_int_t)vm.memory_mib));
         }
     }
     if (json_array_size(list) > 0)

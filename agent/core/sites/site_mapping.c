@@ -1,6 +1,7 @@
 #include "agent/core/sites/site_mapping.h"
 
 #include "agent/core/base/hv_needs.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/sites/sites.h"
 #include "agent/core/storage/disk_check.h"
 #include "proto/canon.h"
@@ -146,9 +147,8 @@ int site_mapping_verify_source(const struct node_conf *conf, const struct view *
 void site_mapping_find_networks(const struct node_conf *conf, const struct view *view,
                                 struct hv_move *move)
 {
-    const struct site_mapping_facts facts = {
-        .settings = conf->settings, .view = view, .vm = view_vm_on(view, conf->host, move->uuid)};
+    struct site_mapping_facts facts = {.settings = conf->settings, .view = view};
     struct err ignored; /* the planner's part of the doctor reports it */
-    if (facts.vm != NULL)
+    if (reports_recall_vm(view_find(view, conf->host), move->uuid, &facts.vm) == TRI_YES)
         site_mapping_make(&facts, conf->host, move->to, false, &move->map, &ignored);
 }

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "agent/core/fleet/reports.h"
 #include "agent/core/fleet/view.h"
 #include "agent/core/state/state.h"
 #include "agent/io/host/storage/mounts.h"
@@ -84,7 +85,9 @@ static bool read_to(const char *query, char *ret, size_t size)
 
 static const Skein__VmDetail *own_vm(const struct doctor *d, const char *uuid)
 {
-    return view_vm_on(node_view(d->conf.node), d->conf.host, uuid);
+    const Skein__VmDetail *vm;
+    reports_recall_vm(view_find(node_view(d->conf.node), d->conf.host), uuid, &vm);
+    return vm;
 }
 
 static bool is_unlocked(const struct doctor *d, const char *uuid)

@@ -1,6 +1,7 @@
 /* When a disk that was kept after a move to another site may be released or replaced. */
 #include "tests/unit/agent/core/api/api_fixture.h"
 
+#include "agent/core/fleet/reports.h"
 #include "agent/core/storage/shared_files.h"
 
 /* web1 runs on the leader hv1, and hv2 has kept its disk. */
@@ -69,7 +70,9 @@ static void a_return_does_not_replace_an_exported_backing_file(void **state _unu
     report(w, "hv1", "/new/web.img", NULL);
     const struct migration_choice how = {.storage = MIGRATE_STORAGE_ALL, .between_sites = true};
     const struct site_map map = {.directories = "/new=/old"};
-    const struct disk_move move = {view_vm_on(w->view, "hv1", UUID), &how, "hv2", &map};
+    const Skein__VmDetail *vm;
+    assert_int_equal(reports_recall_vm(view_find(w->view, "hv1"), UUID, &vm), TRI_YES);
+    const struct disk_move move = {vm, &how, "hv2", &map};
     report(w, "hv3", "/images/clone.img", "/mnt/hv2/other.img");
     assert_ok(shared_files_check_return(w->view, &move, &err), &err);
     report(w, "hv3", "/images/clone.img", "/mnt/hv2/web.img");

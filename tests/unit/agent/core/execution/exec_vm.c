@@ -231,6 +231,64 @@ static void hooks_are_asked(void **state)
     }
 }
 
+static void set_signed_tag(struct world *w, const char *uuid)
+{
+    _cleanup_(freep) char *key = xasprintf("tag.vm.%s/class", uuid);
+    _cleanup_json_ json_t *e = json_pack(
+        "{s:s, s:i, s:s, s:b, s:I, s:{s:s, s:{s:s}}}", "person", "ada", "roles", TRUST_ADMIN,
+        "cluster", CLUSTER, "forged", 0, "expires", (json_int_t)(WORLD_WALL + 86400000), "command",
+        "type", SETTINGS_VERB, "values", key, "critical");
+    _cleanup_(freep) char *text = json_dumps(e, JSON_COMPACT | JSON_SORT_KEYS);
+    Skein__EnvelopePut put = SKEIN__ENVELOPE_PUT__INIT;
+    Skein__Entry entry = SKEIN__ENTRY__INIT;
+    CODEC_SET(&put, envelope, ((ProtobufCBinaryData){strlen(text), (uint8_t *)text}));
+    entry.kind_case = SKEIN__ENTRY__KIND_ENVELOPE;
+    entry.envelope = &put;
+    commit_surely(w, &entry, "tag");
+    run(w, 1000);
+    w->hosts[0].conf.settings = state_settings(w->hosts[0].state);
+}
+
+static void a_signed_tag_selects_a_hook(void **state _unused_)
+{
+    for (int tagged = 0; tagged < 2; tagged++) { /* the action concerns the second VM */
+        struct attempt t;
+        struct err err = {0};
+        _cleanup_json_ json_t *list = json_pack("[{s:s, s:s, s:{s:s}}]", "name", "asks", "hook",
+                                                "ask", "tags", "class", "critical");
+        stop_init(&t, "shutdown", "shutdown");
+        assert_ok(gate_rules_read(list, &fake_rules, &err), &err);
+        err_set(&t.w.hook_says, ERR_DENIED, "the hook refuses");
+        set_signed_tag(&t.w, t.w.uuids[tagged]);
+        start(&t);
+        run(&t.w, 5000);
+        assert_int_equal(t.w.hooks_asked, tagged);
+        assert_int_equal(t.w.stops_asked, !tagged);
+        attempt_done(&t);
+    }
+}
+
+/* Its hold, its tags and its manager would be unknown. */
+static void a_vm_that_the_agent_has_not_listed_is_left_alone(void **state _unused_)
+{
+    struct attempt t;
+    stop_init(&t, "shutdown", "shutdown");
+    run(&t.w, 500);
+    struct host *source = &t.w.hosts[0];
+    agent_down(&t.w, source);
+    agent_up(source);
+    source->observed = t.w.now; /* its first list comes three seconds later */
+    start(&t);
+    run(&t.w, 2000);
+    assert_int_equal(exec_count(source->exec), 0);
+
+    run(&t.w, 2000);
+    start(&t);
+    run(&t.w, 2000);
+    assert_int_equal(t.w.stops_asked, 1);
+    attempt_done(&t);
+}
+
 /* Somebody was faster. */
 static void what_does_not_run_is_skipped(void **state)
 {
@@ -335,6 +393,8 @@ int main(void)
         cmocka_unit_test(a_vm_that_vanished_needs_an_operator_until_it_is_back),
         cmocka_unit_test(without_an_order_nothing_is_stopped),
         cmocka_unit_test(hooks_are_asked),
+        cmocka_unit_test(a_signed_tag_selects_a_hook),
+        cmocka_unit_test(a_vm_that_the_agent_has_not_listed_is_left_alone),
         cmocka_unit_test(what_does_not_run_is_skipped),
         cmocka_unit_test(bodies_name_one_host),
         cmocka_unit_test(a_start_is_reserved_and_happens_once),

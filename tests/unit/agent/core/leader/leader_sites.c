@@ -43,8 +43,7 @@ static Skein__VmDetail *start_first_migration(struct world *w, json_int_t mib)
                   "hv1,hv2", "sites.new.hosts", "hv3,hv4", "links.old.new.mbps", "100"));
     w->worker = plan_crossings;
     run_to_start(w);
-    Skein__VmDetail *vm =
-        (Skein__VmDetail *)view_vm_on(w->voters[0].view, "hv1", test_uuid(0, uuid));
+    Skein__VmDetail *vm = (Skein__VmDetail *)view_vm(w->voters[0].view, test_uuid(0, uuid), NULL);
     vm->memory_mib = MEMORY_MIB;
     return vm;
 }
