@@ -184,7 +184,6 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/host/storage/served_storage.c
     agent/io/host/storage/truncation.c
     agent/io/host/qemu_process.c
-    agent/io/host/served_disks.c
     agent/io/host/swtpm.c
     agent/io/host/unapplied_edits.c
     agent/io/hostd/binding.c

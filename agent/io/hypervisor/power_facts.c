@@ -10,7 +10,6 @@
 #include "agent/io/host/other_guests.h"
 #include "agent/io/host/own_work.h"
 #include "agent/io/host/probe.h"
-#include "agent/io/host/served_disks.h"
 #include "agent/io/host/storage/served_storage.h"
 #include "proto/base/clock.h"
 #include "proto/base/installed.h"
@@ -106,7 +105,6 @@ static void refresh(struct power_facts *facts)
     if (facts->examines_machine) {
         texts_free(facts->serves, facts->n_serves);
         facts->n_serves = served_storage_list("", &facts->serves);
-        served_disks_add("", &facts->serves, &facts->n_serves);
         facts->own_work = facts->other_guest = (struct err){0};
         own_work_check("", &facts->own_work);
         other_guests_check("", &facts->other_guest);

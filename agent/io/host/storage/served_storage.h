@@ -5,12 +5,12 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Lists those of "Ceph", "Gluster", "NFS" and "iSCSI" that the host serves. Free the list with
+/* Lists the services that the host provides, such as "Ceph", "NFS" and "NBD". Free the list with
  * texts_free(). root precedes the paths below /proc, /sys and /var, and is normally "". */
 size_t served_storage_list(const char *root, char ***ret);
 
-/* Returns the storage that a process of this name serves, or NULL. has_exports is true if the
- * kernel's NFS server exports a directory. Does not block. */
+/* Returns the storage that a process serves, if its name alone shows that, or NULL. has_exports is
+ * true if the kernel's NFS server exports a directory. Does not block. */
 const char *served_storage_of_process(const char *name, bool has_exports);
 
 #endif

@@ -8,7 +8,6 @@
 #include "agent/io/host/lasting_mounts.h"
 #include "agent/io/host/other_guests.h"
 #include "agent/io/host/own_work.h"
-#include "agent/io/host/served_disks.h"
 #include "agent/io/host/storage/served_health.h"
 #include "agent/io/host/storage/served_storage.h"
 #include "proto/base/texts.h"
@@ -30,7 +29,6 @@ static void assert_served(const char *expected)
     _cleanup_(buf_done) struct buf text = {0};
     char **services;
     size_t n = served_storage_list(root, &services);
-    served_disks_add(root, &services, &n);
     for (size_t i = 0; i < n; i++)
         buf_addf(&text, "%s ", services[i]);
     texts_free(services, n);
