@@ -83,7 +83,8 @@ static void follow_clock(struct node *node, const struct hv_clock *seen)
     struct hv_clock *clock = &node->clock;
     int64_t off = sat_sub(hv_clock_at(clock, seen->wall), seen->world);
     int64_t slack = hv_clock_span(seen, CLOCK_SLACK_MS);
-    if (clock->speed_milli != seen->speed_milli || off > slack || off < -slack) {
+    bool has_changed = clock->speed_milli != seen->speed_milli || clock->ends_at != seen->ends_at;
+    if (has_changed || off > slack || off < -slack) {
         remember_clock(node);
         *clock = *seen;
         clock->past = &node->past;

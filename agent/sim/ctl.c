@@ -8,10 +8,12 @@
 
 #include "agent/sim/show.h"
 #include "proto/base/suggest.h"
+#include "proto/base/units.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
 #include "proto/frame.h"
 
+#define POLL_MS 100
 #define PATIENCE_MS 10000
 
 static const char help[] =
@@ -37,7 +39,8 @@ static const char help[] =
     "changes\n"
     "  disk-full HOST on|off       Simulate a full disk\n"
     "  unmount HOST on|off         Take the file systems of the local pools away\n"
-    "  speed X                     Run X simulated seconds per real second\n\n"
+    "  speed X [until TIME]        Run X simulated seconds per real second. With a time, wait\n"
+    "                              for it, and return to the present speed exactly then\n\n"
     "Examples:\n"
     "  skein-sim ctl --socket /run/user/1000/world fan hv03 0.4\n"
     "  skein-sim ctl --socket /run/user/1000/world fate web17 error-after-success\n";
@@ -246,6 +249,22 @@ static int read_vm_request(int n, char *const *words, Skein__SimRequest *ret, st
     return 0;
 }
 
+static int read_speed_request(int n, char *const *words, Skein__SimRequest *ret, struct err *err)
+{
+    bool has_end = n == 4 && strcmp(words[2], "until") == 0;
+    msec until = 0;
+    if (n != 2 && !has_end)
+        return err_set(err, ERR_INVALID, "speed requires one number");
+    ret->kind_case = SKEIN__SIM_REQUEST__KIND_SPEED;
+    if (ctl_read_number(words[1], &ret->speed, err) < 0)
+        return err_wrap(err, "speed");
+    if (has_end && time_parse(words[3], &until, err) < 0)
+        return err_wrap(err, "until");
+    ret->has_until_ms = has_end;
+    ret->until_ms = (uint64_t)until;
+    return 0;
+}
+
 static int read_request(int n, char *const *words, Skein__SimRequest *ret, Skein__SimInject *inject,
                         struct err *err)
 {
@@ -257,17 +276,31 @@ static int read_request(int n, char *const *words, Skein__SimRequest *ret, Skein
         ret->status = &nothing;
         return 0;
     }
-    if (strcmp(words[0], "speed") == 0) {
-        if (n != 2)
-            return err_set(err, ERR_INVALID, "speed requires one number");
-        ret->kind_case = SKEIN__SIM_REQUEST__KIND_SPEED;
-        return ctl_read_number(words[1], &ret->speed, err) < 0 ? err_wrap(err, "speed") : 0;
-    }
+    if (strcmp(words[0], "speed") == 0)
+        return read_speed_request(n, words, ret, err);
     if (strcmp(words[0], "vm") == 0)
         return read_vm_request(n, words, ret, err);
     ret->kind_case = SKEIN__SIM_REQUEST__KIND_INJECT;
     ret->inject = inject;
     return ctl_parse(n, words, inject, err);
+}
+
+static int wait_for_end_of_speed(const char *socket, struct err *err)
+{
+    Skein__SimNothing nothing = SKEIN__SIM_NOTHING__INIT;
+    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
+    request.kind_case = SKEIN__SIM_REQUEST__KIND_STATUS;
+    request.status = &nothing;
+    for (;;) {
+        Skein__SimReply *reply = NULL;
+        if (ask(socket, &request, &reply, err) < 0)
+            return -(int)err->code;
+        bool has_ended = reply->clock == NULL || !reply->clock->has_until_ms;
+        skein__sim_reply__free_unpacked(reply, NULL);
+        if (has_ended)
+            return 0;
+        usleep(POLL_MS * 1000);
+    }
 }
 
 static int run(const char *socket, int n, char *const *words)
@@ -283,6 +316,8 @@ static int run(const char *socket, int n, char *const *words)
     if (reply->kind_case == SKEIN__SIM_REPLY__KIND_STATUS)
         (n > 1 ? show_json : show_table)(reply->status, stdout);
     skein__sim_reply__free_unpacked(reply, NULL);
+    if (request.has_until_ms && wait_for_end_of_speed(socket, &err) < 0)
+        return failed(&err, 1);
     return 0;
 }
 

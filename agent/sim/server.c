@@ -48,7 +48,9 @@ struct server {
     uv_signal_t on_term, on_int;
     struct world *world;
     double speed;
-    uint64_t began; /* uv_hrtime() at the world's moment 0 */
+    uint64_t began;     /* uv_hrtime() at the world's moment 0 */
+    msec until;         /* the world's wall time at which this speed ends; 0: it lasts */
+    double later_speed; /* from then on */
     LIST_HEAD(, conn) conns;
     struct pending *pending;
     size_t n_pending, cap_pending;
@@ -105,6 +107,8 @@ static void conn_reply(struct conn *c, Skein__SimReply *reply)
     Skein__SimClock clock = SKEIN__SIM_CLOCK__INIT;
     CODEC_SET(&clock, at_ms, (uint64_t)MAX(world_wall(s->world), 0));
     CODEC_SET(&clock, speed_milli, (uint32_t)(s->speed * 1000 + 0.5));
+    if (s->until != 0)
+        CODEC_SET(&clock, until_ms, (uint64_t)s->until);
     reply->clock = &clock;
     struct writing *w = xcalloc(1, sizeof *w);
     w->bytes = frame_pack(&reply->base, &len);
@@ -123,29 +127,48 @@ static void conn_reply(struct conn *c, Skein__SimReply *reply)
 
 /* ---- speed ---- */
 
-static void let_time_pass(struct server *s)
-{
-    double real_ms = (double)(uv_hrtime() - s->began) / 1e6;
-    world_step(s->world, (msec)(real_ms * s->speed));
-}
-
 /* The moment stays, what follows passes faster or slower. */
 static void run_at(struct server *s, double speed)
 {
     s->speed = speed;
+    s->until = 0;
     s->began = uv_hrtime() - (uint64_t)((double)world_now(s->world) / speed * 1e6);
+}
+
+/* Returns the moment at which the present speed ends, or WORLD_NEVER. */
+static msec get_end_of_speed(const struct server *s)
+{
+    return s->until != 0 ? world_now(s->world) + s->until - world_wall(s->world) : WORLD_NEVER;
+}
+
+static void let_time_pass(struct server *s)
+{
+    double real_ms = (double)(uv_hrtime() - s->began) / 1e6;
+    msec end = get_end_of_speed(s);
+    world_step(s->world, MIN((msec)(real_ms * s->speed), end));
+    if (world_now(s->world) < end)
+        return;
+    run_at(s, s->later_speed);
+    s->tell_all = true;
 }
 
 static Skein__SimReply *change_speed(struct server *s, const Skein__SimRequest *r)
 {
     struct err err = {0};
-    if (!(r->speed >= SERVER_SPEED_MIN && r->speed <= SERVER_SPEED_MAX))
+    if (!(r->speed >= SERVER_SPEED_MIN && r->speed <= SERVER_SPEED_MAX)) {
         err_set(&err, ERR_INVALID, "speed: %g is not between %g and %g", r->speed, SERVER_SPEED_MIN,
                 SERVER_SPEED_MAX);
-    else
-        run_at(s, r->speed);
-    s->tell_all = err.code == ERR_OK; /* so that all agents look at the clock */
-    return answer_empty(r->id, &err);
+        return answer_empty(r->id, &err);
+    }
+    msec until = MIN(sat_signed(r->until_ms), TIME_MAX);
+    if (r->has_until_ms && until <= world_wall(s->world))
+        return answer_empty(r->id, NULL);
+    if (s->until == 0)
+        s->later_speed = s->speed;
+    run_at(s, r->speed);
+    s->until = until;
+    s->tell_all = true; /* so that all agents look at the clock */
+    return answer_empty(r->id, NULL);
 }
 
 /* ---- requests ---- */
@@ -246,7 +269,7 @@ static void turn(struct server *s)
     take_events(s);
     serve_pending(s);
     take_events(s);
-    msec next = world_next(s->world), now = world_now(s->world);
+    msec next = MIN(world_next(s->world), get_end_of_speed(s)), now = world_now(s->world);
     double real_ms = next == WORLD_NEVER ? SLEEP_MAX_MS : (double)(next - now) / s->speed;
     uint64_t sleep = (uint64_t)MIN(MAX(real_ms, 0), (double)SLEEP_MAX_MS) + 1;
     uv_timer_start(&s->timer, due, sleep, 0);

@@ -26,14 +26,16 @@
 struct hv_clock {
     msec wall, world;
     uint32_t speed_milli;
+    msec ends_at;               /* the world's time at which this speed ends; 0: it lasts */
     const struct hv_past *past; /* how it went before that; borrowed, or NULL */
 };
 
-/* Where the line had a corner, because its speed was changed; the newest first. */
+/* Where the line had a corner, because its speed was changed; the newest first. Earlier times are
+ * only extrapolated, so the corners must cover the days that a simulation looks back. */
 struct hv_past {
     struct {
         msec wall, world;
-    } corners[8];
+    } corners[256];
 
     unsigned n;
 };
@@ -56,7 +58,8 @@ static inline msec hv_clock_at(const struct hv_clock *clock, msec wall)
         end = from;
         world = there;
     }
-    return sat_add(world, hv_clock_span(clock, sat_sub(wall, end)));
+    world = sat_add(world, hv_clock_span(clock, sat_sub(wall, end)));
+    return clock->ends_at != 0 ? MIN(world, clock->ends_at) : world;
 }
 
 enum hv_kind {

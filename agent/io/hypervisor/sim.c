@@ -164,8 +164,10 @@ static int sim_observe(struct hypervisor *hv, Skein__HostDetail **ret, struct hv
         sensors_filter_simulated(hv->sensors, (*ret)->summary);
     (*ret)->summary->has_observed_at_ms = 1;
     (*ret)->summary->observed_at_ms = (uint64_t)began;
-    *ret_clock = (struct hv_clock){
-        .wall = clock_wall(), .world = (msec)clock->at_ms, .speed_milli = clock->speed_milli};
+    *ret_clock = (struct hv_clock){.wall = clock_wall(),
+                                   .world = (msec)clock->at_ms,
+                                   .speed_milli = clock->speed_milli,
+                                   .ends_at = sat_signed(clock->until_ms)};
     return 0;
 }
 

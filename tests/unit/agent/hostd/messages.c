@@ -182,7 +182,7 @@ static void a_result_keeps_its_members(void **state _unused_)
     static const struct hv_findings findings = {{{"CODE", true, "evidence", "remedy"}}, 1};
     static struct hv_result decoded;
     static struct hv_result result = {.err = {ERR_TLS, "message", "CAUSE"},
-                                      .clock = {1, -2, 3, NULL},
+                                      .clock = {.wall = 1, .world = -2, .speed_milli = 3},
                                       .hung_mount = "/mnt",
                                       .seen = {true, SKEIN__VM_STATE__VM_PAUSED, true, true, true,
                                                4, "backup", true, true, true, 5, "user"},

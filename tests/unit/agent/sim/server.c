@@ -230,6 +230,29 @@ static void its_clock_is_told_and_can_be_hastened(void **state)
     assert_int_equal(clock_of(f).speed_milli, 4000000);
 }
 
+static void a_speed_ends_exactly_at_its_time(void **state)
+{
+    const msec hour = 3600000;
+    struct fixture *f = *state;
+    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
+    request.kind_case = SKEIN__SIM_REQUEST__KIND_SPEED;
+    request.speed = SERVER_SPEED_MIN;
+    _cleanup_(freep) char *slowed = ask(f, &request);
+    assert_string_equal(slowed, "");
+    msec end = clock_of(f).world + hour;
+    request.speed = SERVER_SPEED_MAX;
+    CODEC_SET(&request, until_ms, (uint64_t)end);
+    _cleanup_(freep) char *hastened = ask(f, &request);
+    assert_string_equal(hastened, "");
+    struct hv_clock clock = clock_of(f);
+    for (; clock.ends_at != 0; clock = clock_of(f)) {
+        assert_int_equal(hv_clock_at(&clock, clock.wall + hour), end);
+        rest(50);
+    }
+    assert_int_equal(clock.speed_milli, 10);
+    assert_in_range(clock.world, end, end + 1000);
+}
+
 static void unknown_hosts_are_told(void **state)
 {
     struct fixture *f = *state;
@@ -495,6 +518,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(observed),
         TEST(its_clock_is_told_and_can_be_hastened),
+        TEST(a_speed_ends_exactly_at_its_time),
         TEST(unknown_hosts_are_told),
         TEST(moved),
         TEST(stopped),
