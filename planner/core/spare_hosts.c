@@ -19,6 +19,22 @@ void spare_hosts_mark(const struct model *m, milli used_cores, bool *ret)
         ret[chosen[i]] = true;
 }
 
+bool spare_hosts_include_after_restore(const struct model *m, int host)
+{
+    _cleanup_(freep) bool *spare = xcalloc((size_t)m->n_hosts, sizeof *spare);
+    _cleanup_(freep) struct model_host *hosts =
+        xmemdup(m->hosts, (size_t)m->n_hosts * sizeof *hosts);
+    struct model after = *m;
+    after.hosts = hosts;
+    hosts[host].state = HOST_UP;
+    hosts[host].reserve_obstacle = NULL; /* the drain is one */
+    int spare_voter = sleeping_reserve_find_spare_voter(&after);
+    for (int h = 0; h < m->n_hosts; h++)
+        hosts[h].spare_voter = h == spare_voter;
+    spare_hosts_mark(&after, SPARE_HOSTS_QUIET_NIGHT, spare);
+    return spare[host];
+}
+
 int spare_hosts_find_best(const struct model *m, const bool *among)
 {
     _cleanup_(freep) bool *candidates = xcalloc((size_t)m->n_hosts + 1, sizeof *candidates);

@@ -3,6 +3,7 @@
 #include "agent/core/planning/exported.h"
 #include "agent/core/planning/missed_night.h"
 #include "planner/core/constraints/sleeping_reserve.h"
+#include "planner/core/spare_hosts.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 #include "proto/wake_test.h"
@@ -42,6 +43,24 @@ static int count_active_vms(const struct model *m, const struct model_host *h)
     return n;
 }
 
+/* Returns true if a restore would copy disks to the host that the next night copies away again. */
+static bool should_stay_empty(const struct api_context *c, const struct awake_hosts *awake,
+                              const struct model *m, int host)
+{
+    const Skein__HostAdmin *order = admin_host(state_admin(c->state), m->hosts[host].name);
+    bool saves_power =
+        awake->window_ends_at > 0 || awake_reason_code(awake->otherwise) == AWAKE_OUTSIDE_SCHEDULE;
+    if (!saves_power || order == NULL || order->state == SKEIN__HOST_STATE__HOST_UP)
+        return false;
+    for (size_t i = 0; i < order->n_departures; i++) {
+        int vm = model_find_vm(m, order->departures[i]->uuid);
+        if (vm >= 0 && vm_takes_resources(&m->vms[vm]) && m->vms[vm].local_disk_mib > 0 &&
+            spare_hosts_are_bad_for_vm(m, vm))
+            return spare_hosts_include_after_restore(m, host);
+    }
+    return false;
+}
+
 int api_show_power(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
                    struct err *err)
 {
@@ -59,19 +78,21 @@ int api_show_power(const struct api_context *c, const struct api_request *r _unu
     for (int i = 0; i < m->n_hosts; i++) {
         const struct model_host *h = &m->hosts[i];
         json_t *proof = h->last_wake_proof > 0 ? canon_time((uint64_t)h->last_wake_proof) : NULL;
-        json_array_append_new(hosts, json_pack("{s:s, s:s, s:i, s:o?, s:o?}", "host", h->name,
-                                               "state", host_state_name(h->state), "vms",
-                                               count_active_vms(m, h), "last_wake_proof", proof,
-                                               "awake", explain(c, &awake, m, i)));
+        json_t *host = json_pack("{s:s, s:s, s:i, s:o?, s:o?}", "host", h->name, "state",
+                                 host_state_name(h->state), "vms", count_active_vms(m, h),
+                                 "last_wake_proof", proof, "awake", explain(c, &awake, m, i));
+        if (should_stay_empty(c, &awake, m, i))
+            json_object_set_new(host, "should_stay_empty", json_true());
+        json_array_append_new(hosts, host);
     }
     *ret = json_pack("{s:o, s:o?}", "hosts", hosts, "missed_night",
-                     json_deep_copy(missed_night_find_last(planning)));
+                     missed_night_read_cause(state_night(c->state)));
     return 0;
 }
 
 void api_add_missed_night_finding(const struct api_context *c, json_t *health)
 {
-    const json_t *cause = missed_night_find_last(leader_get_planning(c->duty));
+    _cleanup_json_ json_t *cause = missed_night_read_cause(state_night(c->state));
     if (cause == NULL)
         return;
     const char *host = text_of(cause, "host");

@@ -9,6 +9,7 @@
 #include "agent/core/driving/evidence.h"
 #include "agent/core/driving/facts.h"
 #include "agent/core/driving/wake_proof.h"
+#include "agent/core/model/fleet_writes.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/permits/verify.h"
 #include "agent/core/planning/needed.h"
@@ -93,6 +94,9 @@ void driver_found_cause(const struct drive *v, Skein__ActionState state, enum er
         CODEC_SET(&r, ended_at_ms, v->i->report->ended_at_ms);
     }
     wake_proof_judge_report(v->p, v->i, &r);
+    Skein__WriteCharge charge;
+    fleet_charge_report(&r, v->p->body, v->i->move, view_vm(v->view, v->i->move->uuid, NULL), v->s,
+                        &charge);
     driver_propose_report(v->driver, v->s, &r);
 }
 

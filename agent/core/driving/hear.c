@@ -5,6 +5,7 @@
 #include "agent/core/driving/wake_proof.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/ha/restart.h"
+#include "agent/core/model/fleet_writes.h"
 #include "agent/core/permits/verify.h"
 #include "agent/core/plan/cache.h"
 
@@ -127,6 +128,7 @@ static struct proposal *propose_corrected(struct driver *driver, struct step *s,
                                           const char *host, Skein__ActionReport report)
 {
     char text[ERR_MSG_MAX];
+    Skein__WriteCharge charge;
     report.plan = p->body->id;
     report.reporter = (char *)host;
     know_better(s, view, item, &report, text);
@@ -139,6 +141,8 @@ static struct proposal *propose_corrected(struct driver *driver, struct step *s,
     wake_proof_compare_host(s, view, state, p, item, &report, text);
     wake_proof_judge_report(p, item, &report);
     use_own_clock(s, p, item, &report);
+    fleet_charge_report(&report, p->body, item->move, view_vm(view, item->move->uuid, NULL), s,
+                        &charge);
     return driver_propose_report(driver, s, &report);
 }
 

@@ -1,22 +1,31 @@
 #include "agent/core/model/fleet_writes.h"
 
-#include "agent/core/model/reported.h"
 #include "planner/core/model/write_budget.h"
+#include "proto/codec.h"
 #include "proto/json_write.h"
 
-static bool has_copied_disks(const struct plan_item *item)
+/* The transferred data includes the memory, so it counts only if the disks' size is unknown. */
+static uint64_t get_written_mib(const Skein__ActionReport *report, const Skein__VmDetail *vm)
 {
-    return item->move->type == PLAN_MIGRATE && item->move->how.storage != MIGRATE_STORAGE_NONE &&
-           plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
+    if (vm == NULL || vm->local_disk_mib == 0)
+        return report->transferred_mib;
+    return vm->local_disk_mib - MIN(report->saved_mib, vm->local_disk_mib);
 }
 
-/* The transferred data includes the memory, so it counts only for a VM that is gone. */
-static int64_t get_written_mib(const struct fleet_model *fleet, const struct plan_item *item)
+void fleet_charge_report(Skein__ActionReport *report, const struct plan_body *body,
+                         const struct plan_move *move, const Skein__VmDetail *vm,
+                         const struct step *s, Skein__WriteCharge *storage)
 {
-    const struct model_vm *vm = fleet_find_vm(fleet, item->move->uuid);
-    if (vm == NULL || vm->local_disk_mib <= 0)
-        return sat_signed(item->report->transferred_mib);
-    return MAX(vm->local_disk_mib - sat_signed(item->report->saved_mib), (int64_t)0);
+    report->charge = NULL;
+    if (s->cluster_version < CLUSTER_VERSION_0_8 || !body->saves_power)
+        return;
+    if (move->type != PLAN_MIGRATE || move->how.storage == MIGRATE_STORAGE_NONE ||
+        report->state != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
+        return;
+    skein__write_charge__init(storage);
+    CODEC_SET(storage, mib, get_written_mib(report, vm));
+    CODEC_SET(storage, at_ms, (uint64_t)moment_world(&s->now));
+    report->charge = storage;
 }
 
 void fleet_add_writes(struct fleet_model *fleet, const struct state *state,
@@ -27,20 +36,14 @@ void fleet_add_writes(struct fleet_model *fleet, const struct state *state,
     if (budget_gib != WRITE_BUDGET_DEFAULT_GIB)
         json_object_set_new(json_put_object(fleet->terms, "limits"), "write_budget_gib",
                             json_integer(budget_gib));
-    _cleanup_(freep) struct write_charge *charges = xcalloc(fleet->n_hosts + 1, sizeof *charges);
-    FOR_EACH_PLAN (p, state)
-        for (size_t i = 0; p->body->saves_power && i < p->body->n_moves; i++) {
-            const struct plan_item *item = &p->items[i];
-            const struct model_host *host = fleet_find_host(fleet, item->move->to);
-            if (host == NULL || !has_copied_disks(item))
-                continue;
-            write_budget_charge(&charges[host - fleet->hosts], budget_gib,
-                                get_written_mib(fleet, item),
-                                sat_signed(in_world(now, item->report->ended_at_ms)));
-        }
-    for (size_t h = 0; h < fleet->n_hosts; h++) {
-        int64_t mib = write_budget_get_unpaid_mib(charges[h], budget_gib, moment_world(now));
+    FOR_EACH_FLEET_HOST (h, fleet) {
+        const Skein__HostPower *record = state_power(state, h->name);
+        if (record == NULL || record->charge == NULL)
+            continue;
+        const struct write_charge charge = {sat_signed(record->charge->mib),
+                                            sat_signed(record->charge->at_ms)};
+        int64_t mib = write_budget_get_unpaid_mib(charge, budget_gib, moment_world(now));
         if (mib > 0)
-            fleet->hosts[h].written_mib = mib;
+            h->written_mib = mib;
     }
 }

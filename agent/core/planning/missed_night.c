@@ -9,6 +9,9 @@
 #define NIGHT_MIN_MS (3 * HOUR_MS)
 #define NIGHT_MAX_MS (24 * HOUR_MS) /* a weekend counts as several nights */
 #define MISSED_PERCENT 75
+/* A change of the leader loses at most this much of the count. An ordinary night stores nothing. */
+#define STORE_EVERY_MS (HOUR_MS / 4)
+#define PROPOSAL_KEY "night"
 
 struct cause {
     msec duration;
@@ -16,6 +19,7 @@ struct cause {
 };
 
 struct missed_night {
+    uint64_t term;       /* in which this agent has counted */
     msec sampled_at;     /* of the world, as are the next two */
     msec began, ends_at; /* 0: no night has begun */
     msec awake;          /* the time without any host in standby */
@@ -33,7 +37,7 @@ static void forget(struct missed_night *night)
     for (size_t i = 0; i < AWAKE_N_CODES; i++)
         json_decref(night->causes[i].reason);
     json_decref(night->verdict);
-    *night = (struct missed_night){.sampled_at = night->sampled_at};
+    *night = (struct missed_night){.term = night->term, .sampled_at = night->sampled_at};
 }
 
 void missed_night_free(struct missed_night *night)
@@ -53,16 +57,20 @@ static void count_awake_time(struct missed_night *night, const struct night_samp
     json_put_string(cause->reason, "host", sample->host);
 }
 
-static void judge(struct missed_night *night)
+static const struct cause *find_longest_cause(const struct missed_night *night)
 {
-    msec length = night->ends_at - night->began;
-    if (length < NIGHT_MIN_MS || night->awake < length * MISSED_PERCENT / 100)
-        return;
     const struct cause *longest = night->causes;
     for (const struct cause *c = night->causes; c < night->causes + AWAKE_N_CODES; c++)
         if (c->duration > longest->duration)
             longest = c;
-    night->verdict = json_incref(longest->reason);
+    return longest;
+}
+
+static void judge(struct missed_night *night)
+{
+    msec length = night->ends_at - night->began;
+    if (length >= NIGHT_MIN_MS && night->awake >= length * MISSED_PERCENT / 100)
+        night->verdict = json_incref(find_longest_cause(night)->reason);
 }
 
 void missed_night_add_sample(struct missed_night *night, const struct night_sample *sample)
@@ -93,16 +101,80 @@ void missed_night_add_sample(struct missed_night *night, const struct night_samp
         judge(night);
 }
 
-void missed_night_tick(const struct planning *planning, const struct step *s,
-                       const struct state *state)
+/* ---- the stored record ---- */
+
+Skein__NightRecord *missed_night_make_record(const struct missed_night *night)
 {
-    struct missed_night *night = planning->missed_night;
+    Skein__NightRecord *record = codec_new_message(&skein__night_record__descriptor);
+    const struct cause *longest = find_longest_cause(night);
+    const json_t *reason = night->verdict != NULL ? night->verdict : longest->reason;
+    if (reason == NULL)
+        return record;
+    char *text = json_dumps(reason, JSON_COMPACT | JSON_SORT_KEYS);
+    record->has_cause = true;
+    record->cause = (ProtobufCBinaryData){.data = (uint8_t *)text, .len = strlen(text)};
+    CODEC_SET(record, cause_ms, (uint64_t)longest->duration);
+    CODEC_SET(record, began_ms, (uint64_t)night->began);
+    CODEC_SET(record, ends_ms, (uint64_t)night->ends_at);
+    CODEC_SET(record, awake_ms, (uint64_t)night->awake);
+    CODEC_SET(record, missed, night->verdict != NULL);
+    return record;
+}
+
+static json_t *parse_reason(const Skein__NightRecord *record)
+{
+    if (record == NULL || record->cause.len == 0)
+        return NULL;
+    return json_loadb((const char *)record->cause.data, record->cause.len, 0, NULL);
+}
+
+json_t *missed_night_read_cause(const Skein__NightRecord *record)
+{
+    return record != NULL && record->missed ? parse_reason(record) : NULL;
+}
+
+void missed_night_resume(struct missed_night *night, const Skein__NightRecord *record, msec now)
+{
+    forget(night);
+    night->sampled_at = now;
+    json_t *reason = parse_reason(record);
+    if (reason == NULL)
+        return;
+    night->began = sat_signed(record->began_ms);
+    night->ends_at = sat_signed(record->ends_ms);
+    night->awake = sat_signed(record->awake_ms);
+    night->causes[awake_reason_code(reason)] = (struct cause){sat_signed(record->cause_ms), reason};
+    if (record->missed)
+        night->verdict = json_incref(reason);
+}
+
+static bool is_stored(const struct missed_night *night, const Skein__NightRecord *stored)
+{
+    if (stored == NULL)
+        return night->awake < STORE_EVERY_MS;
+    if (stored->missed != (night->verdict != NULL))
+        return false;
+    return sat_signed(stored->awake_ms) / STORE_EVERY_MS == night->awake / STORE_EVERY_MS;
+}
+
+static void store(const struct planning *planning, struct step *s, const struct state *state)
+{
+    if (is_stored(planning->missed_night, state_night(state)) ||
+        term_is_busy(planning->term, PROPOSAL_KEY))
+        return;
+    Skein__NightRecord *record = missed_night_make_record(planning->missed_night);
+    term_propose(planning->term, s, PROPOSAL_KEY, LEADER_ENTRY(NIGHT, night, record));
+    skein__night_record__free_unpacked(record, NULL);
+}
+
+/* ---- the leader's samples ---- */
+
+static void take_sample(const struct planning *planning, const struct step *s,
+                        const struct state *state)
+{
     struct night_sample sample = {.at = moment_world(&s->now)};
     Skein__HostPower *const *records;
     size_t n = state_powers(state, &records);
-    if (n == 0 ||
-        (sample.at >= night->sampled_at && sample.at - night->sampled_at < SAMPLE_EVERY_MS))
-        return;
     _cleanup_(awake_hosts_done) struct awake_hosts awake;
     awake_hosts_init(&awake, planning, s, state);
     sample.window_ends_at = awake.window_ends_at;
@@ -118,15 +190,21 @@ void missed_night_tick(const struct planning *planning, const struct step *s,
         sample.host = record->host;
         sample.reason = reason;
     }
-    missed_night_add_sample(night, &sample);
+    missed_night_add_sample(planning->missed_night, &sample);
 }
 
-const json_t *missed_night_get_cause(const struct missed_night *night)
+void missed_night_tick(const struct planning *planning, struct step *s, const struct state *state)
 {
-    return night->verdict;
-}
-
-const json_t *missed_night_find_last(const struct planning *planning)
-{
-    return missed_night_get_cause(planning->missed_night);
+    struct missed_night *night = planning->missed_night;
+    msec now = moment_world(&s->now);
+    if (state_cluster_version(state) < CLUSTER_VERSION_0_8 || !term_time_known(planning->term, s))
+        return;
+    if (night->term != planning->term->number) {
+        missed_night_resume(night, state_night(state), now);
+        night->term = planning->term->number;
+    }
+    if (now >= night->sampled_at && now - night->sampled_at < SAMPLE_EVERY_MS)
+        return;
+    take_sample(planning, s, state);
+    store(planning, s, state);
 }

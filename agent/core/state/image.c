@@ -53,6 +53,8 @@ Skein__StateImage *state_image(const struct state *st)
         m->roots = state_roots_message(st->agreed->roots(st->agreed));
     m->heads = messages_copy(st->heads, st->n_heads, &m->n_heads);
     m->power = messages_copy(st->power, st->n_power, &m->n_power);
+    if (st->night != NULL)
+        m->night = CODEC_COPY(st->night);
     m->told = messages_copy(st->told, st->n_told, &m->n_told);
     m->acknowledgements =
         messages_copy(st->acknowledgements, st->n_acknowledgements, &m->n_acknowledgements);

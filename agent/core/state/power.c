@@ -1,7 +1,9 @@
-/* state/power.c - which hosts sleep by an action of ours, and which were seen to wake. */
+/* state/power.c - which hosts sleep by an action of ours, which were seen to wake, and what power
+ * saving has written to them. */
 #include "agent/core/state/state_priv.h"
 
 #include "agent/core/state/hosts.h"
+#include "planner/core/model/write_budget.h"
 #include "proto/base/sorted.h"
 #include "proto/base/tidy.h"
 
@@ -147,9 +149,26 @@ static void record_announcement(struct state *st, Skein__HostPower *p, const str
     state_set_host_phase(st, p->host, HOST_PHASE(ENTERING_STANDBY));
 }
 
+/* The charge is kept with the host, because a busy cluster drops its plans within hours. */
+static void charge_writes(struct state *st, const char *host, const Skein__WriteCharge *added)
+{
+    Skein__HostPower *p = state_find_or_add_host(st, host);
+    if (p == NULL)
+        return;
+    if (p->charge == NULL)
+        p->charge = codec_new_message(&skein__write_charge__descriptor);
+    struct write_charge charge = {sat_signed(p->charge->mib), sat_signed(p->charge->at_ms)};
+    int64_t budget_gib = write_budget_parse_setting(settings_get(st->settings, WRITE_BUDGET_KEY));
+    write_budget_charge(&charge, budget_gib, sat_signed(added->mib), sat_signed(added->at_ms));
+    CODEC_SET(p->charge, mib, (uint64_t)charge.mib);
+    CODEC_SET(p->charge, at_ms, (uint64_t)charge.at);
+}
+
 void state_power_reported(struct state *st, const struct plan_body *body, const struct plan_move *m,
                           const Skein__ActionReport *r)
 {
+    if (m->type == PLAN_MIGRATE && r->charge != NULL && st->version >= CLUSTER_VERSION_0_8)
+        charge_writes(st, m->to, r->charge);
     bool well = r->state == SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
     bool told = m->type == PLAN_STANDBY && r->host != NULL && detail_is_sound(r->host, m->to);
     bool failed =
@@ -177,8 +196,27 @@ void state_power_reported(struct state *st, const struct plan_body *body, const 
         record_proof(p, r, st->last.at);
 }
 
+const Skein__NightRecord *state_night(const struct state *st)
+{
+    return st->night;
+}
+
+int state_apply_night(struct state *st, const Skein__NightRecord *night, struct err *err)
+{
+    if (state_require_cluster_version(st, CLUSTER_VERSION_0_8, "the record of a night", err) < 0)
+        return -(int)err->code;
+    if (night->cause.len > CODEC_TEXT_MAX)
+        return err_set(err, ERR_LIMIT, "the cause of a missed night is too long");
+    skein__night_record__free_unpacked(st->night, NULL);
+    st->night = CODEC_COPY(night);
+    st->last.kind = STATE_NIGHT;
+    return 0;
+}
+
 int state_power_restore(struct state *st, const Skein__StateImage *m, struct err *err)
 {
+    if (m->night != NULL)
+        st->night = CODEC_COPY(m->night);
     for (size_t i = 0; i < m->n_power; i++) {
         const Skein__HostPower *p = m->power[i];
         bool whole = p->host != NULL && (p->detail == NULL || detail_is_sound(p->detail, p->host));

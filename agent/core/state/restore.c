@@ -219,6 +219,7 @@ static bool keep_current(const struct state *st, Skein__StateImage *m)
     EXCHANGE(m, now, large_tables);
     EXCHANGE(m, now, roots);
     EXCHANGE(m, now, roll);
+    EXCHANGE(m, now, night);
     EXCHANGE(m, now, reservations);
     EXCHANGE(m, now, inventory);
     EXCHANGE(m, now, cluster);

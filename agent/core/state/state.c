@@ -42,6 +42,7 @@ void state_free(struct state *st)
     state_drop_roots(st);
     skein__fence_state__free_unpacked(st->fence, NULL);
     skein__roll__free_unpacked(st->roll, NULL);
+    skein__night_record__free_unpacked(st->night, NULL);
     skein__cluster_record__free_unpacked(st->cluster, NULL);
     admin_free(st->admin);
     library_free(st->library);
@@ -317,6 +318,8 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
         return state_apply_cluster_version(st, entry->cluster_version, err);
     case SKEIN__ENTRY__KIND_POLICY_HOOKS:
         return apply_policy_hooks(st, entry->policy_hooks, err);
+    case SKEIN__ENTRY__KIND_NIGHT:
+        return state_apply_night(st, entry->night, err);
     case SKEIN__ENTRY__KIND_RELEASES:
         return state_apply_releases(st, entry->releases, err);
     case SKEIN__ENTRY__KIND__NOT_SET:

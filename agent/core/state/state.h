@@ -70,6 +70,7 @@ enum state_change_kind {
     STATE_HOSTS,        /* host records have changed */
     STATE_STOPPED_VMS,  /* the leader has released VMs */
     STATE_POLICY_HOOKS, /* the hooks of a policy version were recorded */
+    STATE_NIGHT,        /* the leader has recorded a night without standby */
     STATE_CLUSTER, /* a cluster command; sets `stage` (audit event or NULL), `about`, `reason` */
     STATE_VERSION, /* about: the cluster version; repeated: it has not risen */
     STATE_REFUSED,
@@ -215,6 +216,8 @@ Skein__Roots *state_roots_message(const struct trust_roots *roots); /* new */
 /* A host's record (hosts.h), or NULL; and all records, sorted by host. */
 const Skein__HostPower *state_power(const struct state *st, const char *host);
 size_t state_powers(const struct state *st, Skein__HostPower *const **ret);
+/* Returns what the leader has recorded about the last night, or NULL. */
+const Skein__NightRecord *state_night(const struct state *st);
 /* Returns an open plan that has yet to wake the host, preferably a running plan, or NULL. */
 const struct plan *state_find_wake_plan(const struct state *st, const char *host);
 

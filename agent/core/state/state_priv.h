@@ -40,7 +40,8 @@ struct state {
     struct trust *agreed;     /* owned; NULL: nothing is agreed on */
     Skein__HostPower **power; /* sorted by host */
     size_t n_power, cap_power;
-    Skein__Told **told; /* oldest first */
+    Skein__NightRecord *night; /* owned, or NULL */
+    Skein__Told **told;        /* oldest first */
     size_t n_told, cap_told;
     Skein__Acknowledgement **acknowledgements; /* likewise */
     size_t n_acknowledgements;
@@ -161,6 +162,7 @@ void state_power_reported(struct state *st, const struct plan_body *body, const 
                           const Skein__ActionReport *r);
 /* Updates the host's failures after a new report of any action. */
 void state_record_power_result(struct state *st, const struct plan_item *item);
+int state_apply_night(struct state *st, const Skein__NightRecord *night, struct err *err);
 int state_power_restore(struct state *st, const Skein__StateImage *m, struct err *err);
 
 /* Returns NULL if the table is full. */

@@ -15,12 +15,13 @@ struct fixture {
     msec now; /* each day begins with its night */
     msec night_length;
     const char *host;
+    json_t *cause;
 };
 
 static int setup(void **state)
 {
     struct fixture *f = xcalloc(1, sizeof *f);
-    *f = (struct fixture){missed_night_new(), DAY, NIGHT, "hv2"};
+    *f = (struct fixture){missed_night_new(), DAY, NIGHT, "hv2", NULL};
     *state = f;
     return 0;
 }
@@ -29,6 +30,7 @@ static int teardown(void **state)
 {
     struct fixture *f = *state;
     missed_night_free(f->night);
+    json_decref(f->cause);
     free(f);
     return 0;
 }
@@ -48,9 +50,43 @@ static void spend(struct fixture *f, msec time, enum awake_code code)
     }
 }
 
-static const char *get_cause(const struct fixture *f)
+/* Returns a member of the cause that the stored record would name. Valid until the next call. */
+static const char *get_member(struct fixture *f, const char *key)
 {
-    return text_of(missed_night_get_cause(f->night), "code");
+    Skein__NightRecord *record = missed_night_make_record(f->night);
+    json_decref(f->cause);
+    f->cause = missed_night_read_cause(record);
+    skein__night_record__free_unpacked(record, NULL);
+    return text_of(f->cause, key);
+}
+
+static const char *get_cause(struct fixture *f)
+{
+    return get_member(f, "code");
+}
+
+static void change_leader(struct fixture *f)
+{
+    Skein__NightRecord *record = missed_night_make_record(f->night);
+    missed_night_free(f->night);
+    f->night = missed_night_new();
+    missed_night_resume(f->night, record, f->now);
+    skein__night_record__free_unpacked(record, NULL);
+}
+
+static void a_new_leader_continues_the_night_and_keeps_the_finding(void **state)
+{
+    struct fixture *f = *state;
+    spend(f, 11 * HOUR / 2, AWAKE_VM_HELD);
+    change_leader(f);
+    assert_string_equal(get_cause(f), "");
+    spend(f, NIGHT - 11 * HOUR / 2, AWAKE_DECLINED);
+    assert_string_equal(get_cause(f), "VM_HELD");
+    change_leader(f);
+    spend(f, HOUR, AWAKE_OUTSIDE_SCHEDULE);
+    assert_string_equal(get_cause(f), "VM_HELD");
+    spend(f, MINUTE, ASLEEP);
+    assert_string_equal(get_cause(f), "");
 }
 
 static void the_longest_cause_is_named_before_the_night_ends(void **state)
@@ -62,7 +98,7 @@ static void the_longest_cause_is_named_before_the_night_ends(void **state)
     assert_string_equal(get_cause(f), "");
     spend(f, 20 * MINUTE, AWAKE_DECLINED);
     assert_string_equal(get_cause(f), "VM_HELD");
-    assert_string_equal(text_of(missed_night_get_cause(f->night), "host"), "hv2");
+    assert_string_equal(get_member(f, "host"), "hv2");
 }
 
 static void each_night_has_its_own_cause(void **state)
@@ -127,6 +163,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(the_longest_cause_is_named_before_the_night_ends),
+        TEST(a_new_leader_continues_the_night_and_keeps_the_finding),
         TEST(each_night_has_its_own_cause),
         TEST(a_late_standby_saves_the_night),
         TEST(a_few_minutes_of_standby_do_not),

@@ -290,7 +290,7 @@ void planning_add_policy_memory(const struct planning *d _unused_, json_t *snaps
 {
 }
 
-const json_t *missed_night_find_last(const struct planning *planning _unused_)
+json_t *missed_night_read_cause(const Skein__NightRecord *record _unused_)
 {
     return NULL;
 }

@@ -4,6 +4,7 @@
 #include "agent/core/model/fleet_writes.h"
 #include "agent/core/model/learn.h"
 #include "agent/core/state/state.h"
+#include "tests/lib/cluster_version.h"
 #include "tests/lib/plans.h"
 
 static const struct node_conf conf = {
@@ -74,6 +75,15 @@ static void succeed(struct fixture *f, const struct plan *p, const char *action,
     r->transferred_mib = mib;
     CODEC_SET(r, setup_ms, f->setup_ms);
     CODEC_SET(r, saved_mib, f->saved_mib);
+
+    /* As the leader does. Each VM has 500 GiB of local disks. */
+    const struct step s = {.now.wall = f->now, .cluster_version = CLUSTER_VERSION_0_8};
+    Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT;
+    Skein__WriteCharge charge;
+    CODEC_SET(&vm, local_disk_mib, (uint64_t)500 * 1024);
+    fleet_charge_report(r, p->body, plan_item(p, action)->move, &vm, &s, &charge);
+    if (r->charge != NULL)
+        r->charge = CODEC_COPY(&charge);
     apply(f, e);
 }
 
@@ -252,12 +262,10 @@ static void a_limited_move_does_not_erase_what_a_drain_measured(void **state _un
     state_free(f.st);
 }
 
-/* Returns the unpaid charge of hv2 at this time. VM 1 has 500 GiB of local disks. */
+/* Returns the unpaid charge of hv2 at this time. */
 static int64_t get_charge_gib(const struct fixture *f, msec wall)
 {
-    char uuid[UUID_SIZE];
     _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_model_new();
-    fleet_put_vm(fleet, test_uuid(1, uuid))->local_disk_mib = (int64_t)500 * 1024;
     const struct model_host *host = fleet_put_host(fleet, "hv2");
     fleet_add_writes(fleet, f->st, &(struct moment){.wall = wall});
     return MAX(host->written_mib, (int64_t)0) / 1024;
@@ -267,6 +275,7 @@ static void only_power_saving_is_charged_for_what_it_writes(void **state _unused
 {
     const msec day = (msec)24 * 60 * MINUTE;
     struct fixture f = {.st = state_new(&conf), .now = NOW, .copies_disks = true};
+    test_set_cluster_version(f.st, CLUSTER_VERSION_0_8);
     moved(&f, 1, "hv3", "hv2", 1000, 1);
     assert_int_equal(get_charge_gib(&f, f.now), 0);
     f.saves_power = true;
@@ -274,6 +283,16 @@ static void only_power_saving_is_charged_for_what_it_writes(void **state _unused
     f.saved_mib = (uint64_t)480 * 1024;
     moved(&f, 1, "hv2", "hv3", 1000, 1);
     moved(&f, 1, "hv3", "hv2", 1000, 1);
+    assert_int_equal(get_charge_gib(&f, f.now), 520);
+
+    /* The charge outlasts its plans, and is a part of the state's image. */
+    Skein__StateImage *image = state_image(f.st);
+    size_t n_plans = image->n_plans;
+    struct err err = {0};
+    image->n_plans = 0;
+    assert_ok(state_restore(f.st, image, &err), &err);
+    image->n_plans = n_plans;
+    skein__state_image__free_unpacked(image, NULL);
     assert_int_equal(get_charge_gib(&f, f.now), 520);
     assert_int_equal(get_charge_gib(&f, f.now + day), 320);
     assert_int_equal(get_charge_gib(&f, f.now + 3 * day), 0);
