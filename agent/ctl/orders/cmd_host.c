@@ -4,6 +4,7 @@
 #include "agent/ctl/common/consequences.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/progress_watch.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/orders/drain_shut_off.h"
@@ -211,8 +212,20 @@ static int wait_for_vote_handover(struct progress_watch *watch, bool force, stru
 struct order_args {
     struct sign_args sign;
     struct wait_args wait;
-    bool force, no_return, dry_run;
+    bool force, no_return, returns, dry_run;
 };
+
+static bool should_all_stay_empty(const struct cli *cli)
+{
+    _cleanup_json_ json_t *power = fetch_optional(cli, "/v1/power");
+    for (int i = 0; i < cli->n_operands; i++) {
+        const json_t *host =
+            json_find_object_by_string(json_at(power, "hosts"), "host", cli->operands[i]);
+        if (!json_path_is_true(host, "should_stay_empty"))
+            return false;
+    }
+    return true;
+}
 
 static int give(struct cli *cli, const struct order *order, struct order_args *a, struct err *err)
 {
@@ -223,6 +236,14 @@ static int give(struct cli *cli, const struct order *order, struct order_args *a
     if ((rc = wait_check(cli, &a->wait)) != 0 ||
         (rc = a->dry_run ? sign_check_values(cli, &a->sign) : sign_check(cli, &a->sign)) != 0)
         return rc;
+    if (a->no_return && a->returns)
+        return cli_usage(cli, "--return and --no-return exclude each other");
+    if (restore && !a->no_return && !a->returns && should_all_stay_empty(cli)) {
+        fputs("note: the drained VMs stay where they are, because power saving would copy their "
+              "disks away again (--return overrides this default)\n",
+              stderr);
+        a->no_return = true;
+    }
     _cleanup_json_ json_t *command =
         host_order(order->type, cli->operands, (size_t)cli->n_operands);
     if (a->no_return && command != NULL)
@@ -318,6 +339,7 @@ CLI_COMMAND(
     OPTION_MAYBE("--wait[=SECONDS]", a.wait.given, a.wait.seconds,
                  "wait until the hosts and their VMs are back, at most SECONDS"),
     OPTION("--no-return", a.no_return, "leave the drained VMs on their current hosts"),
+    OPTION("--return", a.returns, "also copy local disks back to a host that sleeps at night"),
     OPTION("--force", a.force, "continue even if a rolling update has failed or is running there"),
     OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
     HELP_ENTRY("-o json", "print the agent's response"),
