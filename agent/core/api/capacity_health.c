@@ -2,6 +2,7 @@
 
 #include "agent/core/api/power.h"
 #include "agent/core/arbiter/saturation.h"
+#include "agent/core/fleet/bmc_state.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/model/snapshot.h"
@@ -126,6 +127,18 @@ static void check_standby(const struct api_context *c, const struct power_log_en
     api_add_finding(health, CHECK_STANDBY_FAILED, log->host, api_text(text));
 }
 
+static void check_power_is_off(const struct api_context *c, const Skein__HostPower *power,
+                               json_t *health)
+{
+    struct err why;
+    if (bmc_state_check_power_is_off(c->view, power, c->step->now.wall, &why) == 0)
+        return;
+    json_t *finding = health_finding(CHECK_STANDBY_FAILED, power->host, api_text(why.msg));
+    json_object_set_new(finding, "remedy",
+                        json_sprintf("look at the console of %s, and reset it", power->host));
+    json_array_append_new(health, finding);
+}
+
 static void check_voter_spread(const struct api_context *c, json_t *health)
 {
     const char *candidate;
@@ -185,6 +198,7 @@ void api_add_capacity_findings(const struct api_context *c, json_t *health)
         if (!is_in_standby || !power->asleep)
             continue;
         check_standby_duration(c, power, health);
+        check_power_is_off(c, power, health);
         struct err why;
         if (departure_check_wakers(&departures, power->host, &why) < 0)
             api_add_finding(health, CHECK_WAKER_MISSING, power->host, api_text(why.msg));

@@ -3,6 +3,9 @@
 #include "proto/base/sorted.h"
 #include "proto/machine.h"
 
+/* systemd forces a power-off that hangs after 30 minutes, but a shutdown rarely takes five. */
+#define POWER_OFF_MS ((msec)10 * 60000)
+
 struct bmc_checkers bmc_checkers_list(const struct view *view)
 {
     struct bmc_checkers checkers = {.view = view};
@@ -118,6 +121,35 @@ struct bmc_state bmc_state_get(const struct bmc_checkers *checkers, const char *
             best = state;
     }
     return best;
+}
+
+int bmc_state_check_power_is_off(const struct view *view, const Skein__HostPower *record, msec wall,
+                                 struct err *err)
+{
+    if (record == NULL || !record->asleep || record->detail == NULL ||
+        sat_sub(wall, sat_signed(record->since_ms)) < POWER_OFF_MS)
+        return 0;
+    /* A suspended host has power, and so has one that is being woken. */
+    const Skein__HostCapability *capability = record->detail->capability;
+    if (capability == NULL || !text_is(capability->power, "bmc") || record->status == NULL ||
+        record->status->phase != SKEIN__HOST_PHASE__PHASE_STANDBY)
+        return 0;
+    _cleanup_(bmc_checkers_done) struct bmc_checkers checkers = bmc_checkers_list(view);
+    size_t n_answers = 0, n_powered = 0;
+    for (size_t i = 0; i < checkers.n; i++) {
+        const Skein__BmcStatus *status = bmc_state_find_status(checkers.hosts[i], record->host);
+        if (status == NULL || status->result != BMC_OK)
+            continue;
+        n_answers++;
+        if (status->powered)
+            n_powered++;
+    }
+    if (n_answers == 0 || n_powered < n_answers)
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "%s is silent, but its BMC reports that its power is still on, so it probably "
+                   "hangs",
+                   record->host);
 }
 
 int bmc_state_check_wake(const struct bmc_checkers *checkers, const struct view_host *host,

@@ -44,6 +44,11 @@ struct bmc_state {
 struct bmc_state bmc_state_get(const struct bmc_checkers *checkers, const char *host,
                                const Skein__HostCapability *capability);
 
+/* Fails if a host that should have powered off long ago still has power. It hangs, so it saves
+ * nothing, and a wake-up would have no effect. `record` may be NULL. */
+int bmc_state_check_power_is_off(const struct view *view, const Skein__HostPower *record, msec wall,
+                                 struct err *err);
+
 /* ERR_CONFLICT: the host depends on a BMC that could not wake it. ERR_STALE: that is not known yet.
  */
 int bmc_state_check_wake(const struct bmc_checkers *checkers, const struct view_host *host,

@@ -22,6 +22,7 @@
 /* The highest target of the consolidation policies. A packed host exceeds it only in a spike. */
 #define STANDBY_CPU_PCT 95
 #define UPDATE_CPU_PCT 100
+#define OTHER_GUESTS_TAG "update.other_guests"
 
 struct departures departures_open(const struct step *s, const struct view *view,
                                   const struct state *state)
@@ -116,6 +117,15 @@ bool departure_host_stays_awake(const struct state *state, const struct view_hos
            check_no_duty(state, host, &duty) < 0;
 }
 
+static int check_update_may_stop_guest(const struct departures *d, const struct view_host *h,
+                                       struct err *err)
+{
+    if (departure_host_has_tag(d->state, h->name, h->capability, OTHER_GUESTS_TAG, "ignore"))
+        return 0;
+    return err_set(err, ERR_UNAVAILABLE, "%s, or run: %s", h->capability->other_guest,
+                   SHELL("skein host tag %s " OTHER_GUESTS_TAG "=ignore", h->name));
+}
+
 /* Unlike a duty, this work ends, so it does not attract a vote. */
 static int check_no_own_work(const struct departures *d, const struct view_host *h,
                              enum departure_kind kind, struct err *err)
@@ -127,11 +137,12 @@ static int check_no_own_work(const struct departures *d, const struct view_host 
         return err_set(err, code, "%s", h->capability->own_work);
     if (stopped_vms_check_holds(state_admin(d->state), h->vms, h->n_vms, &d->step->now, &hold) < 0)
         return err_set(err, code, "%s", hold.msg);
+    const char *other_guest = h->capability != NULL ? h->capability->other_guest : NULL;
     /* An update may itself have shut VMs down, and those should start again. */
     if (kind == DEPARTURE_UPDATE)
-        return 0;
-    if (h->capability != NULL && h->capability->other_guest != NULL)
-        return err_set(err, code, "%s", h->capability->other_guest);
+        return other_guest != NULL ? check_update_may_stop_guest(d, h, err) : 0;
+    if (other_guest != NULL)
+        return err_set(err, code, "%s", other_guest);
     /* Another standby would record the changed state as the right one. */
     if (woken_host_check(h, d->state, d->step, err) < 0)
         return -(int)err->code;

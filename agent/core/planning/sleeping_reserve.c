@@ -28,7 +28,8 @@ int sleeping_reserve_check_waker(const struct departures *d, const char *waker, 
         return 0;
     struct bmc_state bmc = bmc_state_get(&(struct bmc_checkers){&h, 1, d->view}, host, sleeper);
     if (bmc.result == BMC_OK)
-        return 0;
+        return bmc_state_check_power_is_off(d->view, state_power(d->state, host), d->step->now.wall,
+                                            err);
     return err_set(err, bmc.why.code, "%s might not reach the BMC of %s: %s", waker, host,
                    bmc.why.msg);
 }

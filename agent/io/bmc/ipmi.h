@@ -27,6 +27,7 @@ int ipmi_print_sensors(struct ipmi_session *session, const char *cache, FILE *ou
 /* ---- ipmi_inventory.c ---- */
 
 Skein__Machine *ipmi_identify(ipmi_ctx_t ctx); /* a new message, or NULL */
+bool ipmi_reports_power_on(ipmi_ctx_t ctx);    /* false if the BMC does not answer */
 /* Appends each sensor's "record" in hexadecimal, its "raw" reading and its asserted "states". */
 int ipmi_dump_sensors(ipmi_ctx_t ctx, const char *cache, json_t *sensors, struct err *err);
 

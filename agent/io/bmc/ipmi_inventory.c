@@ -7,7 +7,8 @@
 #define GUID_BYTES 16
 #define RESPONSE_MAX 64
 #define RESPONSE_DATA 2 /* after the command and the completion code */
-#define FRU_AREAS 3     /* chassis, board and product */
+#define CHASSIS_POWER_IS_ON 0x01
+#define FRU_AREAS 3 /* chassis, board and product */
 
 enum { SDR_TYPE = 3, SDR_OWNER = 5, SDR_LUN = 6, SDR_NUMBER = 7 };
 
@@ -71,6 +72,16 @@ Skein__Machine *ipmi_identify(ipmi_ctx_t ctx)
     }
     ipmi_fru_ctx_destroy(fru);
     return machine_new(guid, product, board);
+}
+
+/* See Get Chassis Status (IPMI 2.0, 28.2). */
+bool ipmi_reports_power_on(ipmi_ctx_t ctx)
+{
+    uint8_t request = IPMI_CMD_GET_CHASSIS_STATUS, response[RESPONSE_MAX];
+    int len = ipmi_cmd_raw(ctx, 0, IPMI_NET_FN_CHASSIS_RQ, &request, 1, response, sizeof response);
+    if (len <= RESPONSE_DATA || response[1] != IPMI_COMP_CODE_COMMAND_SUCCESS)
+        return false;
+    return (response[RESPONSE_DATA] & CHASSIS_POWER_IS_ON) != 0;
 }
 
 /* ---- sensor records ---- */

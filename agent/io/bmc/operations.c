@@ -147,6 +147,8 @@ static int get_redfish_status(const struct bmc_target *t, json_t *result, struct
     _cleanup_(machine_freep) Skein__Machine *machine = redfish_identify(system.resource);
     json_object_set_new(result, "machine", machine_to_json(machine));
     json_put_flag(result, "ambiguous", system.n_systems > 1);
+    json_put_flag(result, "powered",
+                  !starts_with(text_or(system.resource, "PowerState", "Off"), "Off"));
     return 0;
 }
 
@@ -157,6 +159,7 @@ static int get_ipmi_status(const struct bmc_target *t, json_t *result, struct er
         return -(int)err->code;
     _cleanup_(machine_freep) Skein__Machine *machine = ipmi_identify(s.ctx);
     json_object_set_new(result, "machine", machine_to_json(machine));
+    json_put_flag(result, "powered", ipmi_reports_power_on(s.ctx));
     return 0;
 }
 

@@ -22,7 +22,8 @@ struct bmc_target {
  * `found`. */
 int bmc_print_sensors(const struct bmc_target *t, FILE *out, json_t *found, struct err *err);
 
-/* Logs in, and sets the "machine" that the record switches, and "ambiguous" as in BmcStatus. */
+/* Logs in, and sets the "machine" that the record switches, and "ambiguous" and "powered" as in
+ * BmcStatus. */
 int bmc_get_status(const struct bmc_target *t, json_t *result, struct err *err);
 /* Like bmc_print_sensors(), but sets the "inlet" sensor with its limits, or "sensor_error". */
 int bmc_inspect(const struct bmc_target *t, json_t *result, struct err *err);

@@ -24,7 +24,7 @@ struct watch {
     bool is_retry;           /* the turn follows a refused login, perhaps on another host */
     msec recovered_wall;     /* when such a check last succeeded, or 0 */
     Skein__Machine *machine; /* from the last successful check */
-    bool ambiguous;
+    bool ambiguous, is_powered;
 };
 
 struct bmc_monitor {
@@ -113,6 +113,7 @@ static void collect(struct watch *w, msec now)
     _cleanup_json_ json_t *response = json_loads(or_empty(w->poll.output.data), 0, NULL);
     Skein__Machine *machine = machine_from_json(json_at(response, "machine"));
     w->ambiguous = json_path_is_true(response, "ambiguous");
+    w->is_powered = json_path_is_true(response, "powered");
     /* A response without an identity must not clear a known mismatch. */
     if (machine != NULL) {
         machine_free(w->machine);
@@ -183,6 +184,8 @@ void bmc_monitor_report(struct bmc_monitor *monitor, const Skein__BmcTurns *turn
             status->machine = CODEC_COPY(w->machine);
         if (w->ambiguous)
             CODEC_SET(status, ambiguous, 1);
+        if (w->is_powered)
+            CODEC_SET(status, powered, 1);
         messages += status->message != NULL;
         if (messages > MESSAGES_MAX)
             free(TAKE_PTR(status->message));

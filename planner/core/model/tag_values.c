@@ -34,6 +34,16 @@ static int check_voter(const char *key, const char *value, struct err *err)
                    key, value, key);
 }
 
+static int check_other_guests(const char *key, const char *value, struct err *err)
+{
+    if (strcmp(value, "ignore") == 0)
+        return 0;
+    return err_set(err, ERR_INVALID,
+                   "the tag %s=%.40s would have no effect; use %s=ignore if a rolling update may "
+                   "stop the guests outside libvirt",
+                   key, value, key);
+}
+
 static int check_served(const char *key, const char *value, struct err *err)
 {
     if (strcmp(value, "ignore") == 0)
@@ -122,6 +132,7 @@ static const struct known_tag {
 } known[] = {
     {"standby", TAG_HOST, check_standby},
     {"storage.served", TAG_HOST, check_served},
+    {"update.other_guests", TAG_HOST, check_other_guests},
     {TAG_STANDBY_IGNORE, TAG_HOST, NULL},
     {TAG_WAKE_ON_LAN, TAG_HOST, check_wake_on_lan},
     {TAG_VOTER, TAG_HOST, check_voter},

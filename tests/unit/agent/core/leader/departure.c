@@ -1,6 +1,7 @@
 /* The check before a host goes away. hv1 is the only voter, and each host has 10 cores. */
 #include "agent/core/planning/departure.h"
 
+#include "agent/core/fleet/bmc_state.h"
 #include "agent/core/planning/sleeping_voter.h"
 #include "agent/core/planning/voter_safety.h"
 #include "agent/core/sensors/bmc_result.h"
@@ -130,6 +131,46 @@ static void the_bmc_must_respond_and_belong_to_the_host(void **state _unused_)
     expect(&f, DEPARTURE_STANDBY, "another machine");
 }
 
+static bool hangs(struct cluster_facts *f, msec in_standby)
+{
+    Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
+    Skein__HostStatus status = SKEIN__HOST_STATUS__INIT;
+    Skein__HostPower record = SKEIN__HOST_POWER__INIT;
+    detail.capability = &f->hosts[3];
+    CODEC_SET(&status, phase, HOST_PHASE(STANDBY));
+    CODEC_SET(&record, asleep, true);
+    record.host = f->hosts[3].host;
+    record.detail = &detail;
+    record.status = &status;
+    struct view *view = make_view(f);
+    int rc = bmc_state_check_power_is_off(view, &record, in_standby, &(struct err){0});
+    view_free(view);
+    return rc < 0;
+}
+
+static void a_host_in_standby_whose_power_stays_on_hangs(void **state _unused_)
+{
+    const msec minute = 60000;
+    struct cluster_facts f = make_facts("bmc");
+    Skein__BmcStatus first = SKEIN__BMC_STATUS__INIT, second = first, *checks[] = {&first, &second};
+    assert_false(hangs(&f, 11 * minute));
+    for (size_t i = 0; i < ARRAY_SIZE(checks); i++) {
+        checks[i]->host = f.hosts[3].host;
+        CODEC_SET(checks[i], result, BMC_OK);
+        CODEC_SET(checks[i], powered, true);
+        f.hosts[i].bmc_statuses = &checks[i];
+        f.hosts[i].n_bmc_statuses = 1;
+    }
+    assert_false(hangs(&f, 9 * minute));
+    assert_true(hangs(&f, 11 * minute));
+    second.powered = false; /* the first check may be older */
+    assert_false(hangs(&f, 11 * minute));
+    second.result = BMC_FAILED;
+    assert_true(hangs(&f, 11 * minute));
+    f.hosts[3].power = (char *)"suspend";
+    assert_false(hangs(&f, 11 * minute));
+}
+
 static void expect_wakers(struct cluster_facts *f, const char *finding)
 {
     struct view *view = make_view(f);
@@ -249,13 +290,20 @@ static void a_packet_needs_a_working_card_and_a_sender_in_its_subnet(void **stat
     expect(&f, DEPARTURE_UPDATE, NULL);
 }
 
-static void another_guest_prevents_only_a_standby(void **state _unused_)
+static void another_guest_keeps_a_host_up(void **state _unused_)
 {
     struct cluster_facts f = make_facts("command");
     f.hosts[3].other_guest = (char *)"it runs the guest desktop";
     expect(&f, DEPARTURE_STANDBY, "desktop");
     expect(&f, DEPARTURE_WAKE_TEST, "desktop");
+    expect(&f, DEPARTURE_UPDATE, "desktop, or run: skein host tag hv4 update.other_guests=ignore");
+    Skein__Tag tag = SKEIN__TAG__INIT, *tags = &tag;
+    tag.key = (char *)"update.other_guests";
+    tag.value = (char *)"ignore";
+    f.hosts[3].tags = &tags;
+    f.hosts[3].n_tags = 1;
     expect(&f, DEPARTURE_UPDATE, NULL);
+    expect(&f, DEPARTURE_STANDBY, "desktop");
 }
 
 static void one_host_stays_awake_in_a_segment_without_a_voter(void **unused _unused_)
@@ -301,7 +349,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_of_three_voters_may_sleep),
         cmocka_unit_test(a_packet_needs_a_working_card_and_a_sender_in_its_subnet),
-        cmocka_unit_test(another_guest_prevents_only_a_standby),
+        cmocka_unit_test(another_guest_keeps_a_host_up),
+        cmocka_unit_test(a_host_in_standby_whose_power_stays_on_hangs),
         cmocka_unit_test(own_work_keeps_a_host_up),
         cmocka_unit_test(a_quorum_in_one_room_matters_if_it_is_avoidable),
         cmocka_unit_test(a_remaining_host_must_have_the_bmc),
