@@ -95,6 +95,19 @@ static const struct table_column columns[] = {
     {"TO DO", .cell = remedy_cell, .wrap = true},
 };
 
+static void print_wake_card(const json_t *card)
+{
+    if (card == NULL)
+        return;
+    _cleanup_(freep) char *text =
+        text_at(card, "obstacle") != NULL
+            ? xasprintf("Wake-on-LAN cannot wake this host: %s", text_of(card, "obstacle"))
+            : xasprintf("Wake-on-LAN uses the card %s (%s).", text_of(card, "name"),
+                        text_of(card, "mac"));
+    text_tidy(text);
+    puts(text);
+}
+
 static void print_findings(const json_t *answer, const char *none)
 {
     const json_t *findings = json_at(answer, "findings");
@@ -102,6 +115,7 @@ static void print_findings(const json_t *answer, const char *none)
         puts(none);
     table_print_all(stdout, columns, ARRAY_SIZE(columns), findings, false);
     plan_print_cautions(stdout, answer, "");
+    print_wake_card(json_at(answer, "wake_card"));
     if (json_at(answer, "common_cpu") != NULL) {
         _cleanup_(freep) char *advice =
             common_cpu_format_recommendation(json_at(answer, "common_cpu"));

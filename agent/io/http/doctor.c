@@ -54,7 +54,7 @@ static msec wall_now(void)
 
 /* ---- answers ---- */
 
-static void answer_findings(const struct doctor *d, uint64_t token, const struct hv_findings *f)
+static json_t *describe_findings(const struct doctor *d, const struct hv_findings *f)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < f->n; i++) {
@@ -66,8 +66,12 @@ static void answer_findings(const struct doctor *d, uint64_t token, const struct
                                         "evidence", line.msg, "remedy", f->items[i].remedy,
                                         "advice", f->items[i].advice, "formerly", former));
     }
-    http_json_answer(d->conf.http, token, 200,
-                     json_pack("{s:s, s:o}", "host", d->conf.host, "findings", list));
+    return json_pack("{s:s, s:o}", "host", d->conf.host, "findings", list);
+}
+
+static void answer_findings(const struct doctor *d, uint64_t token, const struct hv_findings *f)
+{
+    http_json_answer(d->conf.http, token, 200, describe_findings(d, f));
 }
 
 /* ---- a VM ---- */
@@ -206,6 +210,16 @@ void doctor_defects(const struct defect_host *host, Skein__VmDetail *const *vms,
     }
 }
 
+static void add_wake_card(const Skein__HostCapability *capability, json_t *answer)
+{
+    const Skein__WakeCard *card = capability->wake_card;
+    if (card == NULL || !text_is(capability->power, "suspend"))
+        return;
+    json_object_set_new(answer, "wake_card",
+                        json_pack("{s:s*, s:s*, s:s*, s:s*}", "name", card->name, "mac", card->mac,
+                                  "network", card->network, "obstacle", card->obstacle));
+}
+
 /* What its files say, and what its hypervisor does; a silent one is a finding, too. */
 static void answer_host(const struct doctor *d, uint64_t token, const struct hv_result *result)
 {
@@ -238,7 +252,10 @@ static void answer_host(const struct doctor *d, uint64_t token, const struct hv_
         doctor_report_missing_storage_settings(node_get_settings(d->conf.node),
                                                state_admin(node_state(d->conf.node)), own,
                                                wall_now(), &all);
-    answer_findings(d, token, &all);
+    json_t *answer = describe_findings(d, &all);
+    if (own != NULL && own->capability != NULL)
+        add_wake_card(own->capability, answer);
+    http_json_answer(d->conf.http, token, 200, answer);
 }
 
 static void answer_vm(const struct doctor *d, const struct asked *asked,

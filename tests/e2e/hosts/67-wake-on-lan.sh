@@ -44,7 +44,8 @@ lab exec hv1 ip neighbour flush all
 lab agent start hv2
 check "the card behind the bridge is found" wait_until 30 card_is "card eth0 (52:54:77:00:00:02).*packet: hv1"
 check "one command selects it" signed admin power wake-on-lan hv2
-check "which does not arm it yet" fails lab exec hv2 test -e /run/wake-card.armed
+check "the doctor shows it" wait_until 30 eval '{ skein_on hv2 doctor || :; } | has "Wake-on-LAN uses the card eth0"'
+check "it is not armed yet" fails lab exec hv2 test -e /run/wake-card.armed
 check "the host passes a wake test" carry_out drill
 check "its card was armed" lab exec hv2 test -e /run/wake-card.armed
 check "and a packet has woken it" eval 'orders | has "^packet hv2"'
