@@ -168,17 +168,24 @@ static int64_t placed_load(const struct relief *r)
     return sum;
 }
 
+/* The caller frees the array. */
+static bool *mark_destinations(const struct solve *x)
+{
+    bool *takes = xcalloc((size_t)x->l->in.n_hosts + 1, sizeof *takes);
+    for (int h = 0; h < x->l->in.n_hosts; h++)
+        takes[h] = !x->l->in.closed[h];
+    for (int i = 0; i < x->p->n_sources; i++)
+        takes[x->p->sources[i]] = false;
+    return takes;
+}
+
 /* Before waking a host for a VM that fits nowhere, and in a shortage, tries to make room by moving
  * other VMs between running hosts. Returns the load that this removes from the source. */
 static int64_t place_by_making_room(struct relief *r, int64_t need)
 {
     struct solve *x = r->x;
-    _cleanup_(freep) bool *takes = xcalloc((size_t)x->l->in.n_hosts + 1, sizeof *takes);
+    _cleanup_(freep) bool *takes = mark_destinations(x);
     int64_t budget = ROOM_ALL, placed = 0;
-    for (int h = 0; h < x->l->in.n_hosts; h++)
-        takes[h] = !x->l->in.closed[h];
-    for (int i = 0; i < x->p->n_sources; i++)
-        takes[x->p->sources[i]] = false;
     for (struct offer *o = r->offers; o < r->offers + r->n && placed < need; o++) {
         if (!o->out || !solve_may_move(x, o->vm))
             continue;
@@ -190,6 +197,31 @@ static int64_t place_by_making_room(struct relief *r, int64_t need)
             placed = sat_add(placed, o->load);
     }
     return placed;
+}
+
+/* Small VMs that do not suffice can use up the room that one large VM needs, and no later plan
+ * could then move it. Returns true if such a VM has left in their place. */
+static bool place_large_vm_instead(struct relief *r)
+{
+    struct solve *x = r->x;
+    _cleanup_(freep) bool *takes = mark_destinations(x);
+    _cleanup_(freep) int *placed_on = xcalloc((size_t)r->n + 1, sizeof *placed_on);
+    int64_t budget = ROOM_ALL;
+    for (int i = 0; i < r->n; i++) {
+        placed_on[i] = x->s->at[r->offers[i].vm];
+        if (r->offers[i].chosen)
+            solve_move_block(x, r->offers[i].vm, r->source);
+    }
+    for (const struct offer *o = r->offers; o < r->offers + r->n; o++) {
+        if (!o->out || o->load < r->need || !solve_may_move(x, o->vm))
+            continue;
+        if (room_make(x, takes, o->vm, ROOM_EACH, &budget))
+            return true;
+    }
+    for (int i = 0; i < r->n; i++)
+        if (r->offers[i].chosen)
+            solve_move_block(x, r->offers[i].vm, placed_on[i]);
+    return false;
 }
 
 /* Room helps only VMs that found none; for the rest of what is missing more VMs have to be free to
@@ -300,6 +332,9 @@ static bool relieve_one(struct solve *x, int source, int64_t need, bool is_fleet
     bool may_avoid_wake = !is_fleet_full && wake_any_host_may_be_woken(x->l->m);
     if (placed < need && (x->p->trades_calm_vms != NULL || may_avoid_wake))
         placed = sat_add(placed, place_by_making_room(&r, need - placed));
+    bool is_last_resort = x->p->trades_calm_vms != NULL && !is_fleet_full && !may_avoid_wake;
+    if (is_last_resort && placed < need && placed == placed_load(&r))
+        placed = place_large_vm_instead(&r) ? need : placed;
     if (placed < need)
         say_missing(&r, need - placed);
     free(r.offers);

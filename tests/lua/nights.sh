@@ -84,4 +84,14 @@ is wish "$sleepers" h1
 fleet '.hosts[1].power.can_wake = false'
 says "h1 cannot enter standby, because it has not passed a wake test" plan make --policy "$tmp/own.lua" --snapshot "$tmp/fleet.snapshot"
 
+# All hosts run. Moving web alone would use up the room for db, and leave hv3 saturated for good.
+jq -n '{schema: "skein.snapshot/1", taken_at: "2026-11-24T23:00:00Z", seed: 1,
+    hosts: [[1, 8], [2, 8], [3, 16]] | map({name: "hv\(.[0])", state: "up", voter: true,
+        cpu: {cores: 16, used_cores: .[1], overcommit: 4}, memory: {total_mib: 65536}}),
+    vms: [["files", 1, 4], ["mail", 1, 4], ["dev1", 2, 4], ["dev2", 2, 4], ["erp", 3, 7.9], ["db", 3, 7.9], ["web", 3, 2]] |
+        map({name: .[0], host: "hv\(.[1])", state: "running", vcpus: 8, cpu_used_cores: .[2], memory_mib: 4096}),
+    rules: [{name: "serial", type: "keep", vms: ["erp"]}]}' >"$tmp/peak.snapshot"
+make peak "$policies/night_consolidation.lua" "$tmp/peak.snapshot"
+is peak '[.body.steps[].actions[] | select(.from == "hv3").vm] | join(" ")' db
+
 exit $failed
