@@ -155,7 +155,7 @@ function print(...) end
 ---@field external table<string, number> the cluster's values from PromQL queries; a stale value is nil
 ---@field recent_moves skein.RecentMoves the running moves and those of the last hour, from all policies and users, but not those of the plan that is being built
 ---@field recent_failures skein.RecentMoves the migrations and starts that failed in the last hour; for a start, `from` equals `to`
----@field limits { total: integer, inflow_per_host: integer, outflow_per_host: integer, n_plus: integer, reserve: string }
+---@field limits { total: integer, inflow_per_host: integer, outflow_per_host: integer, n_plus: integer, reserve: string, restarts: boolean } `restarts` is false if the reserve may sleep and no VM is protected
 local Context = {}
 
 ---@alias skein.Date { year: integer, month: integer, day: integer, hour: integer, minute: integer, second: integer, weekday: string, text: string }

@@ -52,7 +52,7 @@ local fleet, goal, sources, saturated
 
 local function lacks_reserve(c)
     local can_wake_one = c.hosts:any(function(host) return host.state == "standby" and packing.is_spare(host) end)
-    return can_wake_one and not c:survives(c.params.n_plus)
+    return can_wake_one and c.limits.restarts and not c:survives(c.params.n_plus)
 end
 
 local function describe_overloads(c)

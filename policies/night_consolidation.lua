@@ -63,8 +63,6 @@ local P = policy {
     needs = { "host.cpu.util" },
 }
 
-local NO_RETURN <const> = 21600 -- seconds in which a VM does not return to the host that it left
-
 local phase = {} -- of this evaluation
 
 function P.trigger(c)
@@ -83,14 +81,14 @@ end
 
 function P.objective(c)
     local p = c.params
-    local o = { n_plus = p.n_plus, max_moves = p.max_moves, no_return = NO_RETURN, limits = {} }
+    local o = { n_plus = p.n_plus, max_moves = p.max_moves, limits = {} }
     destinations.limit_pressure(P, o, "memory_pressure")
     destinations.limit_temperature(P, o)
     if phase.name == "strain" then
         o.goal, o.resource = "relieve", cpu_limits.for_relief(c, phase.ahead, phase.strained)
         o.urgent = phase.strained:where(function(h) return hosts.is_overloaded(p, h) end)
         destinations.limit_cpu(P, o, "wake_above")
-        o.make_room = #hosts.asleep(c) > 0
+        o.make_room = #hosts.asleep(c) > 0 or #o.urgent > 0
         o.host_tier = function(host) return host.cpu.util end
         -- Prefer large hosts, whose CPU percentage a VM raises the least. A burst is less likely to saturate them.
         -- On a small host, the VM's cooldown would also keep that host from being emptied.
@@ -105,7 +103,7 @@ function P.objective(c)
     if phase.name == "night" then
         o.safety, o.awake = p.cpu_target, c.hosts:where(hosts.stays_awake)
     elseif phase.name == "morning" then
-        o.goal, o.wake, o.max_moves, o.no_return = "balance", hosts.asleep(c), nil, nil
+        o.goal, o.wake, o.max_moves = "balance", hosts.asleep(c), nil
     else
         o.goal, o.deadline = "secure", nil
     end

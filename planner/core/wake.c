@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/constraints/survive.h"
 #include "planner/core/model/thermal_model.h"
 #include "planner/core/plan/applied.h"
@@ -412,6 +413,8 @@ static void wake_for_reserve(struct waking *w)
     const struct model *m = w->p->model;
     const struct planner_result *r = *w->r;
     if (r->n_plus <= 0 || power_has_standby(r) || (r->n_plus_kept >= r->n_plus && m->n_rules == 0))
+        return;
+    if (!sleeping_reserve_is_worth_a_wake_up(m))
         return;
     _cleanup_(freep) bool *more = xcalloc((size_t)m->n_hosts + 1, sizeof *more);
     int64_t shortfall = reserve_shortfall(w, more, 0);

@@ -41,6 +41,13 @@ is rolling "$(of hv2 .message)" "a rolling update needs it"
 # Waiting would not help, so the lack of capacity goes before a cooldown.
 explain full '.vms[].memory_mib = 50000 | .vms[1].last_move = "2026-11-24T22:50:00Z"'
 is full "$(of hv2 .code)" CAPACITY
+# hv2 is in standby, and no longer counts towards the reserve, which the other hosts cannot keep.
+short='.vms[1].host = "hv1" | .vms[].memory_mib = 25000 | .hosts[1] += {state: "standby"} | .hosts[1].power.reserve_obstacle = "a BMC fails"'
+explain protected "$short | .limits.restarts = true" --param from=01:00
+is protected '[.body.steps[].actions[].type] | index("wake") != null' true
+explain unprotected "$short | .limits.restarts = false" --param from=01:00
+is unprotected '.body.steps | length' 0
+
 explain late . --param to=23:30
 is late "$(of hv2 .message)" "policy night_consolidation leaves it on: the window ends soon"
 explain day . --param from=01:00

@@ -476,7 +476,7 @@ sed 's/^return P/function P.unplaceable(c, vm, why) return reject("STUCK", "it s
 stopped web2 STUCK words "$web2.blockers = [\"a transient disk\"]" # the policy's words change nothing
 stopped web2 NO_HOST no "$web2.memory_mib = 9999999"
 
-# A VM that moved several times today rests longer each time; six hours at most.
+# A VM that moved several times today rests longer each time; two hours at most.
 edit hot-host tired '.taken_at as $now | .vms[0].last_move = ($now | fromdate - 5400 | todate) | .vms[0].moves_24h = 1'
 edit hot-host wearier '.taken_at as $now | .vms[0].last_move = ($now | fromdate - 5400 | todate) | .vms[0].moves_24h = 3'
 cat >"$tmp/c.lua" <<'LUA'

@@ -6,9 +6,6 @@
 #define HOUR_MS ((msec)3600000)
 /* Longer than the shipped cooldowns, but too short for a morning to count as undoing the night. */
 #define UNDONE_WITHIN_MS (3 * HOUR_MS)
-/* A VM's cooldown doubles with each move of a day, up to six hours, which must hide no conflict. */
-#define BACKED_OFF_WITHIN_MS (7 * HOUR_MS)
-#define BACKED_OFF_MOVES 3
 #define REPORTED_MS (24 * HOUR_MS) /* a conflict of every night stays visible by day */
 #define EXAMINED_MS (48 * HOUR_MS) /* such a conflict repeats only after a day */
 #define RETURNS_REPORTED 3         /* fewer VMs can return by chance */
@@ -61,16 +58,6 @@ static bool shows_preference(const struct api_context *c, const struct plan_body
         return body->policy[0] != '\0';
     return policy->switched_to == NULL && policy->active != NULL &&
            strcmp(policy->active->digest, body->policy_digest) == 0;
-}
-
-/* Returns true if changes[i] comes soon enough after its predecessor to count as undoing it. */
-static bool follows_soon(const struct change *changes, size_t i)
-{
-    const struct change *last = &changes[i];
-    bool has_backed_off = i >= BACKED_OFF_MOVES && last->move->type == PLAN_MIGRATE &&
-                          plan_move_same_subject(last[-BACKED_OFF_MOVES].move, last->move) &&
-                          last->at - last[-BACKED_OFF_MOVES].at < 24 * HOUR_MS;
-    return last->at - last[-1].at < (has_backed_off ? BACKED_OFF_WITHIN_MS : UNDONE_WITHIN_MS);
 }
 
 static bool undoes(const struct api_context *c, const struct change *first,
@@ -172,7 +159,7 @@ void api_add_policy_conflict_findings(const struct api_context *c, json_t *healt
     size_t n_changes = list_changes(c, &changes), n = 0, capacity = 0;
     for (size_t i = 1; i < n_changes; i++) {
         const struct change *first = &changes[i - 1], *second = &changes[i];
-        if (follows_soon(changes, i) && undoes(c, first, second))
+        if (second->at - first->at < UNDONE_WITHIN_MS && undoes(c, first, second))
             ARRAY_APPEND(list, n, capacity,
                          (struct reversal){first, second, name_dispute(first, second)});
     }

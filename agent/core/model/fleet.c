@@ -278,6 +278,16 @@ static void add_manager_rules(json_t *rules, const struct fleet_model *fleet,
     fleet_list_manager_rules(rules, view, &carried);
 }
 
+static void add_sleeping_reserve(json_t *limits, const struct state *state)
+{
+    _cleanup_(buf_done) struct buf protected_vms = {0};
+    json_put_text(limits, "reserve", SLEEPING_RESERVE_VALUE);
+    if (state == NULL)
+        return;
+    ha_list_protected(state_ha(state), &protected_vms);
+    json_put_flag(limits, "restarts", protected_vms.len > 0);
+}
+
 static void add_terms(struct fleet_model *fleet, const struct view *view, const struct state *state,
                       const struct step *s)
 {
@@ -305,7 +315,7 @@ static void add_terms(struct fleet_model *fleet, const struct view *view, const 
     }
     json_object_set_new(o, "limits", limits_part(view, conf));
     if (fleet_reserve_may_sleep(state, conf))
-        json_put_text(json_object_get(o, "limits"), "reserve", SLEEPING_RESERVE_VALUE);
+        add_sleeping_reserve(json_object_get(o, "limits"), state);
     if (state != NULL)
         put_list(
             o, "movable_networks",

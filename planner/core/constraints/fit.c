@@ -160,8 +160,8 @@ static enum fit_code check_devices(const struct model_vm *vm, struct fit_refusal
 }
 
 /* A VM that moves again and again rests longer each time: twice as long for every move of the last
- * 24 h after the first, six hours at most unless the cooldown itself is longer. */
-#define COOLDOWN_BACKED_OFF ((msec)6 * 3600000)
+ * 24 h after the first, two hours at most unless the cooldown itself is longer. */
+#define COOLDOWN_BACKED_OFF ((msec)2 * 3600000)
 
 msec fit_get_cooldown_end(msec last_move, int64_t moves_24h, msec cooldown_ms)
 {

@@ -27,6 +27,11 @@ bool sleeping_reserve_is_on(const struct model *m)
     return text_is(m->limits.reserve, SLEEPING_RESERVE_VALUE);
 }
 
+bool sleeping_reserve_is_worth_a_wake_up(const struct model *m)
+{
+    return !sleeping_reserve_is_on(m) || m->limits.restarts != TRI_NO;
+}
+
 bool sleeping_reserve_host_qualifies(const struct model_host *h)
 {
     return h->can_wake == TRI_YES && h->reserve_obstacle == NULL;

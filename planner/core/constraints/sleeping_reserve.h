@@ -19,6 +19,8 @@
 /* Returns true if these parameters of the policy let the reserve sleep. params may be NULL. */
 bool sleeping_reserve_is_requested(const json_t *params);
 bool sleeping_reserve_is_on(const struct model *m);
+/* Returns false if the reserve may sleep and no VM would restart, so that no host wakes for it. */
+bool sleeping_reserve_is_worth_a_wake_up(const struct model *m);
 
 /* Returns true if the host would return from standby after the failure of any other host. */
 bool sleeping_reserve_host_qualifies(const struct model_host *h);

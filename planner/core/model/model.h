@@ -371,6 +371,7 @@ struct model_limits {
     int64_t plan_actions, plan_bytes; /* if not 0, a larger drain is planned in parts */
     int64_t n_plus;
     const char *reserve;      /* "standby": hosts in standby count towards n_plus; or NULL */
+    enum tri restarts;        /* whether high availability protects any VM */
     int64_t moves_per_hour;   /* that no one waits for; QUANTITY_UNKNOWN: see allowance.h */
     milli min_gain;           /* what moves must save for what they cost */
     int64_t min_up_seconds;   /* a woken host does not enter standby within this time */

@@ -75,6 +75,7 @@ static const struct field limit_fields[] = {
     {"plan_bytes", FIELD_FLOOR, offsetof(struct model_limits, plan_bytes), NULL},
     {"n_plus", FIELD_FLOOR, offsetof(struct model_limits, n_plus), NULL},
     {"reserve", FIELD_STRING, offsetof(struct model_limits, reserve), NULL},
+    {"restarts", FIELD_BOOL, offsetof(struct model_limits, restarts), NULL},
     {"moves_per_hour", FIELD_FLOOR, offsetof(struct model_limits, moves_per_hour), NULL},
     {"min_gain", FIELD_MILLI, offsetof(struct model_limits, min_gain), NULL},
     {"min_up_seconds", FIELD_CEIL, offsetof(struct model_limits, min_up_seconds), NULL},
@@ -504,6 +505,7 @@ int model_parse_shared(const struct model_source *source, struct model_shared *s
     m->limits = (struct model_limits){.total = 5,
                                       .inflow_per_host = 1,
                                       .outflow_per_host = 2,
+                                      .restarts = TRI_UNKNOWN,
                                       .moves_per_hour = QUANTITY_UNKNOWN,
                                       .min_up_seconds = MODEL_MIN_UP_SECONDS,
                                       .write_budget_gib = WRITE_BUDGET_DEFAULT_GIB};

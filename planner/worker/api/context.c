@@ -178,8 +178,8 @@ int l_seconds_to(lua_State *L)
 
 const char *const api_utc_fields[] = {"year",   "month",   "day",  "hour", "minute",
                                       "second", "weekday", "text", NULL};
-const char *const api_limits_fields[] = {"total",  "inflow_per_host", "outflow_per_host",
-                                         "n_plus", "reserve",         NULL};
+const char *const api_limits_fields[] = {
+    "total", "inflow_per_host", "outflow_per_host", "n_plus", "reserve", "restarts", NULL};
 const char *const api_window_fields[] = {"open", "ends_in", "starts_in", "ended_ago", NULL};
 
 /* As a clock shows it that is so many seconds ahead of UTC; `text` stays the time in UTC. */
@@ -337,6 +337,8 @@ static void l_push_limits(lua_State *L, const struct model_limits *limits)
     l_put_integer(L, "n_plus", limits->n_plus);
     lua_pushstring(L, limits->reserve != NULL ? limits->reserve : "awake");
     lua_setfield(L, -2, "reserve");
+    lua_pushboolean(L, limits->restarts != TRI_NO);
+    lua_setfield(L, -2, "restarts");
     l_freeze_named(L, "limits", api_limits_fields);
 }
 

@@ -114,7 +114,7 @@ function M.choose(c)
         if forecast.soon_day(c) then least = math.max(least, forecast.harmless_peak(c)) end
         return { name = "night", ahead = forecast.within(c, horizon, least) }, to_pack
     end
-    if #sleeping > 0 and not c:survives(p.n_plus) then
+    if #sleeping > 0 and c.limits.restarts and not c:survives(p.n_plus) then
         return { name = "reserve" }, string.format("the N+%d reserve is lost while hosts sleep", p.n_plus)
     end
     return nil, why_not
