@@ -26,7 +26,12 @@ check "power saving is switched on" admin power enable --yes --copy-disks "${NIG
 check "the host waits for the night" wait_until 30 hv2_is_awake_for OUTSIDE_SCHEDULE
 check "a VM pins another host" shows '.hosts[2].awake | ., .code == "PINNED_VM"' power status
 
-check "a user moves a VM onto the spare host" admin migrate --yes --wait --copy-storage web hv2
+move_to_spare_host() { admin migrate --yes --wait --copy-storage web hv2; }
+check "a user moves a VM onto the spare host" move_to_spare_host
+check "that host is drained" admin drain --yes --wait hv2
+check "its restore copies no disk back" prints "VMs stay where they are" admin restore --yes --wait hv2
+check "so it stays empty" fails guest_on web hv2
+check "the user moves the VM again" wait_until 20 move_to_spare_host
 check "and holds it" admin vm hold web --for 20h
 check "the night begins" run_until 2026-11-23T22:00:00Z 1500
 check "the hold is the reason" wait_until 30 hv2_is_awake_for VM_HELD
@@ -35,6 +40,13 @@ check "most of the night passes" run_until 2026-11-24T01:15:00Z 300
 missed='any(.health[]; .code == "SKEIN_NOTHING_SAVED" and (.message | test("hv2.*web is held")))'
 check "the night is a finding" wait_until 30 shows "$missed" status
 check "the summary has the cause" wait_until 60 prints "web is held" eval 'skein summary | grep "^expected .* kWh in a whole night"'
+
+leader=$(planner_now)
+[ "$leader" != hv1 ] || echo hv3 >"$WORK/eye"
+check "the leader fails" sim agent kill "$leader"
+check "another host leads" wait_until 30 planner_other_than "$leader"
+check "the failed host returns" sim agent start "$leader"
+check "the new leader has the finding" wait_until 30 shows "$missed" status
 
 check "the remedy is applied" admin vm release web
 check "the host enters standby" wait_until 90 hv2_is standby
