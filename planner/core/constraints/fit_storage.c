@@ -148,6 +148,9 @@ enum fit_code fit_check_copy_space(const struct model *m, const struct model_vm 
         /* Without a list of files, only the total size is known. */
         if (vm->n_files == 0 && pool == fit_copy_target(m, vm, h))
             mib = vm->local_disk_mib;
+        /* The free space of such a pool may be that of another file system. */
+        if (mib > 0 && pool->fault != NULL)
+            return fit_files_refuse_pool(pool, h, ret);
         if (mib > fit_pool_usable_mib(pool))
             return fit_refuse_copy_space(vm_label(vm), h->name, mib, fit_pool_usable_mib(pool),
                                          ret);
