@@ -221,8 +221,19 @@ void action_free(struct action *a)
 
 /* ---- what is told of it ---- */
 
-static Skein__ActionState told_state(const struct action *a)
+/* Both hosts confirm every migration, and a copy's proof has to sync the whole disk. */
+#define USUAL_CONFIRMATION_MS 30000
+
+static bool is_confirming_success(const struct action *a, const struct step *s)
 {
+    bool job_has_succeeded = a->record->has_downtime_ms && a->outcome.code == ERR_OK;
+    return job_has_succeeded && s->now.mono - a->since_mono < USUAL_CONFIRMATION_MS;
+}
+
+static Skein__ActionState told_state(const struct action *a, const struct step *s)
+{
+    if (a->state == EXEC_SETTLE && is_confirming_success(a, s))
+        return SKEIN__ACTION_STATE__ACTION_RUNNING;
     if (a->state == EXEC_SETTLE && a->type == PLAN_START) /* only this host has to be observed */
         return SKEIN__ACTION_STATE__ACTION_RUNNING;
     /* Waiting for the shutdown or the boot is the main part of a power action. */
@@ -243,7 +254,7 @@ Skein__ActionReport action_report(const struct action *a, const struct step *s)
     Skein__ActionReport report = SKEIN__ACTION_REPORT__INIT;
     report.plan = r->plan;
     report.action = r->action;
-    CODEC_SET(&report, state, told_state(a));
+    CODEC_SET(&report, state, told_state(a, s));
     report.code = r->code;
     report.message = r->message;
     report.cause = r->cause;
