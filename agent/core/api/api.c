@@ -3,6 +3,7 @@
  * up. What it may wait for: the planner's answer (other agents hand the call on), the commit of an
  * envelope (at the planner), the plan that answers a request. */
 #include "agent/core/api/api.h"
+#include "agent/core/api/upgrade_status.h"
 
 #include <stdio.h>
 
@@ -590,6 +591,8 @@ static void give_answer(struct api_context *c, const struct call *call,
         show_merged(c, call, sound && given->status == 200 ? body : NULL,
                     "the leader's status could not be read");
     } else if (sound) {
+        if (given->status == 404 && !call->to_host)
+            api_explain_older_leader(c, body);
         api_answer(c, &call->caller, given->status, TAKE_PTR(body));
     } else {
         err_set(&err, ERR_UNAVAILABLE, "the leader %s sent an invalid response", call->asked);

@@ -52,6 +52,18 @@ static void add_remaining_hosts(const struct api_context *c, const json_t *hosts
                     message);
 }
 
+void api_explain_older_leader(const struct api_context *c, json_t *body)
+{
+    json_t *error = json_object_get(body, "error");
+    if (error == NULL || !has_older_leader(c))
+        return;
+    json_object_set_new(error, "message",
+                        json_sprintf("%s (the leader %s runs an older version, and what is new in "
+                                     "%s works once all hosts are upgraded)",
+                                     text_of(error, "message"), c->leader,
+                                     cluster_version_name(CLUSTER_VERSION_NEWEST)));
+}
+
 void api_put_upgrade(const struct api_context *c, json_t *status, json_t *health)
 {
     add_refusals(c, health);

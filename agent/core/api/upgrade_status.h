@@ -7,4 +7,7 @@
 /* Sets the status's member "cluster_version", and appends findings to the array `health`. */
 void api_put_upgrade(const struct api_context *c, json_t *status, json_t *health);
 
+/* Extends the leader's answer NOT_FOUND with the likely cause, if that leader is not upgraded. */
+void api_explain_older_leader(const struct api_context *c, json_t *body);
+
 #endif
