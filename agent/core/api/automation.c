@@ -134,6 +134,21 @@ static void check_file_params(const struct api_context *c, const struct automati
     }
 }
 
+static void check_file_params_of_others(const struct api_context *c, json_t *health)
+{
+    if (state_cluster_version(c->state) >= CLUSTER_VERSION_0_8)
+        return;
+    FOR_EACH_VIEW_HOST (host, c->view) {
+        if (!file_params_differ_on(c->step->conf, c->view, host))
+            continue;
+        api_add_finding(health, CHECK_PARAMS_NOT_STORED, host->name,
+                        json_sprintf("agent.conf on %s has other policy parameters than on the "
+                                     "leader, so the upgrade from 0.7.0 cannot finish; store those "
+                                     "that you need with --param of skein policy auto or manual",
+                                     host->name));
+    }
+}
+
 void api_check_automation(const struct api_context *c, json_t *health)
 {
     check_admin_certificate(c, health);
@@ -151,6 +166,7 @@ void api_check_automation(const struct api_context *c, json_t *health)
     check_scheduled_drains(c, health);
     size_t n = automation_list(c->state, c->step->now.wall, &list);
     check_file_params(c, list, n, health);
+    check_file_params_of_others(c, health);
     for (size_t i = 0; i < n; i++) {
         const Skein__PolicyRecord *r = library_find(library, list[i].policy);
         if (r != NULL && r->switched_to != NULL)

@@ -92,8 +92,8 @@
     X(POOL_UNUSABLE, "warning", "a storage pool has stopped, or its file system is not in place",  \
       "on @, mount the pool's file system or start the pool; for details, run: skein doctor @")    \
     X(POOL_FILLING, "warning", "a storage pool with thin disks is filling up",                     \
-      "free space in the pool (see skein host show @ and skein leftovers), or move a VM to "       \
-      "another host or pool")                                                                      \
+      "free space in the pool (see skein leftovers), or move a VM to another host or pool; for "   \
+      "the sizes, run: skein host show @")                                                         \
     X(OVERLAY_LEFT, "warning", "an interrupted move has left an overlay on a VM's disk",           \
       "do not delete the overlay or redefine VM @; start the VM if it is shut off, or see \"An "   \
       "overlay remains\" in the manual")                                                           \
@@ -243,8 +243,8 @@
       "as an admin, run skein policy auto --upgrade @ (for a manual policy: skein policy manual "  \
       "@.lua)")                                                                                    \
     X(PARAMS_NOT_STORED, "warning", "agent.conf has policy parameters that the cluster lacks",     \
-      "store the parameters of @ with the command in the message, and remove policies.params "     \
-      "from agent.conf")                                                                           \
+      "store the parameters as the message describes, remove policies.params from agent.conf, "    \
+      "and restart the agent")                                                                     \
     X(POLICIES_PAUSED, "warning", "all policies are paused",                                       \
       "as the user who paused the policies or as an admin, run: skein policy resume")              \
     X(VM_METADATA, "warning", "a VM's Skein metadata cannot be parsed",                            \

@@ -47,7 +47,7 @@ bool upgrade_raise_version(struct leader *d, struct step *s, const struct view *
         return false;
     d->upgrade_at = s->now.mono + LOOK_EVERY_MS;
     _cleanup_json_ json_t *remaining = upgrade_list_remaining_hosts(d->conf, view, state);
-    if (json_array_size(remaining) == 0 && !file_params_delay_upgrade(d->conf, state))
+    if (json_array_size(remaining) == 0 && !file_params_delay_upgrade(d->conf, view, state))
         propose_newest(d, s);
     return false;
 }

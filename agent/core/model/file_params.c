@@ -46,8 +46,31 @@ bool file_params_policy_runs(const struct state *state, const char *policy)
     return record != NULL && record->active != NULL && record->switched_to == NULL;
 }
 
-bool file_params_delay_upgrade(const struct node_conf *conf, const struct state *state)
+/* Returns the checksum of the parameters in the host's file, or NULL if it reports none. */
+static const char *get_reported_checksum(const struct view_host *host)
 {
+    if (host == NULL || host->capability == NULL || host->capability->checks == NULL)
+        return NULL;
+    const Skein__HostChecks *checks = host->capability->checks;
+    const Skein__Tag *setting =
+        FIND_POINTER_BY_TEXT(checks->settings, checks->n_settings, key, "policies.params");
+    return setting == NULL || text_is(setting->value, "none") ? NULL : setting->value;
+}
+
+bool file_params_differ_on(const struct node_conf *conf, const struct view *view,
+                           const struct view_host *host)
+{
+    const char *checksum = get_reported_checksum(host);
+    return checksum != NULL &&
+           !text_is(get_reported_checksum(view_find(view, conf->host)), checksum);
+}
+
+bool file_params_delay_upgrade(const struct node_conf *conf, const struct view *view,
+                               const struct state *state)
+{
+    FOR_EACH_VIEW_HOST (host, view)
+        if (file_params_differ_on(conf, view, host))
+            return true;
     JSON_EACH (item, file_params_get_all(conf, state)) {
         const char *policy = text_of(item, "name");
         _cleanup_json_ json_t *unstored = file_params_list_unstored(conf, state, policy);
