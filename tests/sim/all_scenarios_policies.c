@@ -321,6 +321,34 @@ static void waiting_start_delays_only_itself(struct sim *s)
     EXPECT_WITHIN(s, 5 * MINUTE, ha_running_on(s, 1) == HV2);
 }
 
+/* Keeps vm1 off while hv1 has the tag "now", and vm2 otherwise. */
+static const char alternating_policy[] =
+    "local P = policy { name = 'mine', api = 2, scope = { power_policy = 'mine' } }\n"
+    "function P.plan(c)\n"
+    "    local off = c:host('hv1').tags.now and 'vm1' or 'vm2'\n"
+    "    for _, vm in ipairs(c.vms) do if vm.name == off then c:stop(vm) end end\n"
+    "    for _, vm in ipairs(c.stopped_vms) do if vm.name ~= off then c:start(vm) end end\n"
+    "end\n"
+    "return P\n";
+
+static void waiting_shutdown_delays_no_start(struct sim *s)
+{
+    tag_vm(s, 0, NAME);
+    tag_vm(s, 1, NAME);
+    close_office(s);
+    activate(s, alternating_policy);
+    EXPECT_WITHIN(s, NOTICED_MS, ha_running_on(s, 0) < 0 && !has_open_plan(s));
+    tag_vm(s, 0, NULL);
+    run_for(s, MINUTE);
+    open_office(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, has_plan_in(s, ALL_PLAN(APPROVED)));
+    tag_vm(s, 0, NAME);
+    EXPECT_WITHIN(s, NOTICED_MS, ha_running_on(s, 0) == HV4);
+    EXPECT(s, ha_running_on(s, 1) == HV2 && !has_plan_in(s, ALL_PLAN(SUPERSEDED)));
+    s->ha->vms[1].shut_down = true;
+    EXPECT_WITHIN(s, 5 * MINUTE, ha_running_on(s, 1) < 0);
+}
+
 /* ---- migrations ---- */
 
 static void migrations_of_reverted_policy(struct sim *s)
@@ -360,6 +388,8 @@ const struct all_scenario all_policy_scenarios[] = {
     {"deaf-guest-is-drained", 4, "", "44", .play = deaf_guest_is_drained},
     {"deaf-guest-delays-only-itself", 4, "", "44", .play = deaf_guest_delays_only_itself},
     {"waiting-start-delays-only-itself", 4, "", "42", .play = waiting_start_delays_only_itself,
+     .arrange = delay_plans_on_hv2},
+    {"waiting-shutdown-delays-no-start", 4, "", "42", .play = waiting_shutdown_delays_no_start,
      .arrange = delay_plans_on_hv2},
     {"start-for-a-time", 4, "", "44", .play = start_for_a_time},
     {"user-overtakes-start-of-policy", 4, "", "44", .play = user_overtakes_start_of_policy},

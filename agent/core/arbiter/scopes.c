@@ -6,7 +6,7 @@
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
-#define SLOW_START_MS 30000 /* most plans that only start VMs have ended by then */
+#define SLOW_PLAN_MS 30000 /* most starts have ended by then, and most shutdowns have begun */
 
 static bool is_approved_plan_of(const struct plan *p, const char *policy)
 {
@@ -17,7 +17,7 @@ static bool is_approved_plan_of(const struct plan *p, const char *policy)
 /* A start can wait for hours, for a time window or for the copy of the VM's disks. */
 static bool start_plan_lingers(const struct plan *p, msec wall)
 {
-    if (!p->body->vm_power || is_within(wall, p->changed_at, SLOW_START_MS))
+    if (!p->body->vm_power || is_within(wall, p->changed_at, SLOW_PLAN_MS))
         return false;
     bool has_open_start = false;
     for (const struct plan_item *item = p->items; item < p->items + p->body->n_moves; item++) {
@@ -304,6 +304,14 @@ bool scopes_plan_awaits_shutdown(const struct plan *p)
            !p->body->emergency && has_action(p->body, PLAN_SHUTDOWN);
 }
 
+/* A time window or a notice period can delay a shutdown for hours. The policy stops no further VM
+ * meanwhile, because it may want to see the effect first, but it may start others. */
+static bool is_delayed_shutdown(const struct arbiter *a, const struct plan *p)
+{
+    return scopes_plan_awaits_shutdown(p) &&
+           !is_within(a->s->now.wall, p->changed_at, SLOW_PLAN_MS);
+}
+
 static bool leaves_other_work(const struct arbiter *a, const struct plan *p)
 {
     enum work_scope scope = get_scope(a, p->body);
@@ -328,6 +336,8 @@ static bool shares_scope(const struct arbiter *a, const struct plan *p,
                          const struct plan_body *body)
 {
     enum work_scope scope = get_scope(a, p->body);
+    if (is_delayed_shutdown(a, p) && body->vm_power && !has_action(body, PLAN_SHUTDOWN))
+        return false;
     if (scope != get_scope(a, body))
         return true;
     if (scope == SCOPE_DRAIN)
@@ -360,7 +370,7 @@ void scopes_mark_fleet(const struct arbiter *a, const char *policy, unsigned pri
         if (!is_approved_plan_of(p, policy))
             continue;
         /* Whatever its priority, the next plan must not ask the same guests again. */
-        if (lingers(a, p)) {
+        if (lingers(a, p) || is_delayed_shutdown(a, p)) {
             keep_remaining_vms(a, p, fleet);
             continue;
         }
