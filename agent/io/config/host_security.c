@@ -4,6 +4,7 @@
 
 #include "agent/io/base/command_run.h"
 #include "agent/io/config/libvirt_conf.h"
+#include "agent/io/host/storage/sanlock.h"
 #include "proto/base/shell.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -106,10 +107,8 @@ void host_security_check_labels(const char *root, const char *directory, struct 
 
 void host_security_check_watchdog(const char *root, struct hv_findings *f)
 {
-    _cleanup_(freep) char *sanlock = xasprintf("%s/run/sanlock/sanlock.sock", root);
-    _cleanup_(freep) char *softdog = xasprintf("%s/sys/module/softdog", root);
-    if (file_exists(sanlock) && file_exists(softdog))
+    if (sanlock_may_use_softdog(root))
         finding_advise(f, "SOFTWARE_WATCHDOG", NULL,
-                       "sanlock runs with the kernel module softdog loaded; if the kernel stalls "
-                       "until a lease has expired, the VM can run twice");
+                       "sanlock runs with the kernel module softdog, which cannot reset a stalled "
+                       "kernel, so Skein accepts no lease of this host as proof");
 }

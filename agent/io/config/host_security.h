@@ -18,8 +18,7 @@ void host_security_check_labels(const char *root, const char *directory, struct 
  * starts no VM at all. `root` is prefixed to all paths. */
 int host_security_check_hooks(const char *root, struct err *err);
 
-/* Reports a host that runs sanlock with the kernel module softdog, which wdmd's start script loads
- * if the host has no other watchdog. `root` is prefixed to all paths. */
+/* Reports a host whose leases are ignored because of softdog. `root` is prefixed to all paths. */
 void host_security_check_watchdog(const char *root, struct hv_findings *f);
 
 #endif

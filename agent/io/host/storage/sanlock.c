@@ -81,11 +81,21 @@ char *sanlock_lease_of(const char *status, long pid)
     return NULL;
 }
 
+bool sanlock_may_use_softdog(const char *root)
+{
+    _cleanup_(freep) char *socket = xasprintf("%s" SOCKET, root);
+    _cleanup_(freep) char *module = xasprintf("%s/sys/module/softdog", root), *users = NULL;
+    if (!file_exists(socket) || !file_exists(module))
+        return false;
+    /* A process that opens the device holds a reference. A built-in driver has no such count. */
+    return file_read_in_dir(module, "refcnt", 32, &users, NULL) < 0 || strcmp(users, "0\n") != 0;
+}
+
 void sanlock_find_leases(Skein__HostDetail *detail)
 {
     static const char *const argv[] = {"sanlock", "client", "status", "-D", NULL};
     struct err err;
-    if (detail->n_vms == 0 || access(SOCKET, F_OK) < 0)
+    if (detail->n_vms == 0 || access(SOCKET, F_OK) < 0 || sanlock_may_use_softdog(""))
         return;
     _cleanup_(freep) char *status = run(argv, QUERY_TIMEOUT_MS, &err);
     for (size_t i = 0; status != NULL && i < detail->n_vms; i++) {

@@ -1,8 +1,8 @@
 /* sanlock.h - sanlock leases as proof that a VM has stopped. Blocks: for workers.
  *
  * While a QEMU process holds a lease, no other host can acquire it. If the holder's host stops
- * renewing, its watchdog resets it before the lease expires. Without a watchdog, a hung holder
- * could wake up and write, so such a lease is not reported.
+ * renewing, its watchdog resets it before the lease expires. Without a watchdog, or with one in
+ * software, a hung holder could wake up and write, so such a lease is not reported.
  *
  * A lease is written as "OWNER LOCKSPACE:NAME:PATH:OFFSET", where OWNER is the name of the holder's
  * sanlock daemon. */
@@ -11,6 +11,10 @@
 
 #include "proto/base/err.h"
 #include "proto/skein.pb-c.h"
+
+/* Returns true if sanlock is running and the kernel module softdog may be in use. wdmd's start
+ * script loads that module if the host has no other watchdog. `root` is prefixed to all paths. */
+bool sanlock_may_use_softdog(const char *root);
 
 /* Sets the field "lease" of the local VMs. Does nothing if sanlock is not running. */
 void sanlock_find_leases(Skein__HostDetail *detail);

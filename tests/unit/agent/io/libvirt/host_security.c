@@ -3,6 +3,7 @@
 
 #include <sys/xattr.h>
 
+#include "agent/io/host/storage/sanlock.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 #include "tests/lib/test.h"
@@ -176,6 +177,12 @@ static void softdog_is_reported_only_beside_sanlock(void **state _unused_)
     }
     assert_string_equal(f.items[0].code, "SOFTWARE_WATCHDOG");
     assert_true(f.items[0].advice);
+    _cleanup_(freep) char *users = xasprintf("%s/sys/module/softdog/refcnt", root);
+    write_text(users, "1\n");
+    assert_true(sanlock_may_use_softdog(root));
+    write_text(users, "0\n"); /* wdmd has opened a hardware watchdog */
+    assert_false(sanlock_may_use_softdog(root));
+    remove(users);
     for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
         _cleanup_(freep) char *path = xasprintf("%s/%s", root, paths[i]);
         while (remove(path) == 0 && strcmp(path, root) != 0)
