@@ -418,6 +418,7 @@ static void dispatch(struct node *node, struct step *s, const struct event *even
         leader_resign(node->duty, s, node->view, node->state);
         break;
     case EVENT_LEAVE:
+        exec_leave(node->exec, s);
         membership_leave(node->membership, s);
         break;
     }

@@ -5,6 +5,7 @@
 
 #include "agent/core/execution/action.h"
 #include "agent/core/execution/guest_check.h"
+#include "agent/core/execution/move_running.h"
 #include "agent/core/execution/proof.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/model/concurrency.h"
@@ -654,6 +655,16 @@ void exec_cancel_migrations(struct exec *e, struct step *s, const char *reason)
             continue;
         if (a->type == PLAN_MIGRATE || a->type == PLAN_COPY_STORAGE)
             cancel(e, s, a->record->plan, reason);
+    }
+}
+
+void exec_leave(struct exec *e, struct step *s)
+{
+    for (size_t i = 0; i < e->n; i++) {
+        struct action *a = e->actions[i];
+        bool is_running = a->state == EXEC_RUNNING || a->state == EXEC_ADOPTED;
+        if (is_running && a->way == NULL)
+            move_abort_unless_safe_alone(e, a, s);
     }
 }
 

@@ -82,6 +82,7 @@ void exec_hv(struct exec *e, struct step *s, const struct hv_result *result);
 void exec_reply(struct exec *e, struct step *s, const char *from, const Skein__Reply *reply);
 /* Aborts the running migrations from this host as soon as that is safe. */
 void exec_cancel_migrations(struct exec *e, struct step *s, const char *reason);
+void exec_leave(struct exec *e, struct step *s); /* the agent is about to stop */
 void exec_tick(struct exec *e, struct step *s);
 /* Who plans now ("" when unknown) and the newest term heard of. */
 void exec_role(struct exec *e, const char *leader, uint64_t term);

@@ -79,6 +79,21 @@ static void guard_between_samples(const struct exec *e, struct action *a, struct
         guard_key_update(e, a, s, s->now.mono - a->ladder.looked);
 }
 
+void move_abort_unless_safe_alone(const struct exec *e, struct action *a, struct step *s)
+{
+    /* The budget has room for the rest of a post-copy, and an abort would stall the guest. */
+    if (a->ladder.switched || is_switching(a, s))
+        return;
+    const Skein__VmDetail *vm;
+    action_recall_vm(e, a, s, &vm);
+    if (!rekey_guard_is_needed(&a->move.how, vm))
+        return;
+    if (a->outcome.code == ERR_OK)
+        err_set_cause(&a->outcome, ERR_HYPERVISOR, CAUSE_TLS_KEY_UPDATE,
+                      "the agent aborted the migration before it stopped, because " REKEY_REASON);
+    move_abort(a, s);
+}
+
 /* The next step of the ladder, or its end. */
 static void climb(struct action *a, struct step *s)
 {

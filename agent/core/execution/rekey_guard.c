@@ -51,3 +51,10 @@ enum rekey_advice rekey_guard_check_progress(const struct migration_choice *how,
         return REKEY_SWITCH;
     return REKEY_ABORT;
 }
+
+bool rekey_guard_is_needed(const struct migration_choice *how, const Skein__VmDetail *vm)
+{
+    const struct rekey_vm size = describe_vm(vm);
+    enum rekey_risk risk = rekey_assess(how, &size);
+    return risk == REKEY_NEAR || risk == REKEY_LIKELY;
+}

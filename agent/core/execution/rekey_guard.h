@@ -25,4 +25,7 @@ enum rekey_advice rekey_guard_check_progress(const struct migration_choice *how,
                                              const Skein__VmDetail *vm,
                                              const struct hv_progress *progress, msec age);
 
+/* Returns true if the migration is safe only while its records are counted. `vm` may be NULL. */
+bool rekey_guard_is_needed(const struct migration_choice *how, const Skein__VmDetail *vm);
+
 #endif

@@ -496,6 +496,30 @@ static void a_migration_at_the_tls_budget_is_repeated_in_parallel(void **state _
     attempt_done(&t);
 }
 
+static void a_stopping_agent_aborts_a_migration_on_one_connection(void **state _unused_)
+{
+    for (int is_parallel = 0; is_parallel < 2; is_parallel++) {
+        struct attempt t;
+        attempt_init(&t);
+        t.w.fate_forced = true;
+        t.w.force_fate = FATE_STUCK;
+        t.w.advances_until = t.w.now + 60000;
+        send_start(&t.w, 1, "hv1", &t.permit, &t.body, t.approvals, t.n_approvals, false);
+        run(&t.w, 10000);
+        struct host *h = &t.w.hosts[0];
+        struct action *a = h->exec->actions[0];
+        assert_int_equal(a->state, EXEC_RUNNING);
+        a->move.how.parallel = is_parallel ? 2 : 0;
+        struct effects out = {0};
+        struct step s = step_of(&t.w, h, &out);
+        exec_leave(h->exec, &s);
+        perform(&t.w, h, &out);
+        run(&t.w, 1000);
+        assert_int_equal(t.w.abort_calls, is_parallel ? 0 : 1);
+        attempt_done(&t);
+    }
+}
+
 static void cancel_works_in_every_state(void **state)
 {
     (void)state;
@@ -809,6 +833,7 @@ int main(void)
         cmocka_unit_test(a_vm_gets_its_disks_back_before_its_move_ends),
         cmocka_unit_test(cancel_works_in_every_state),
         cmocka_unit_test(a_migration_at_the_tls_budget_is_repeated_in_parallel),
+        cmocka_unit_test(a_stopping_agent_aborts_a_migration_on_one_connection),
         cmocka_unit_test(a_migration_is_aborted_only_after_its_last_advance),
         cmocka_unit_test(a_job_that_a_person_began_is_left_alone),
         cmocka_unit_test(an_agent_that_died_adopts_its_job),
