@@ -13,6 +13,7 @@
 #include "agent/core/planning/voter_seats.h"
 #include "agent/core/state/cluster.h"
 #include "planner/core/awake.h"
+#include "planner/core/model/manager.h"
 #include "proto/base/shell.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
@@ -96,12 +97,28 @@ static bool is_named_fencer(const struct state *state, const char *host)
     return consent != NULL && texts_contain_n(consent->fencers, consent->n_fencers, host);
 }
 
+/* A Kubernetes node runs pods that Skein does not count, and oVirt's engine fences a host that
+ * disappears. Only the user's own command can prepare such a host. */
+static int check_manager_allows_power_off(const struct view_host *h, struct err *err)
+{
+    const Skein__Managed *managed = h->capability != NULL ? h->capability->managed : NULL;
+    if (managed == NULL || text_is(h->capability->power, "command"))
+        return 0;
+    if (!text_is(managed->manager, MANAGER_KUBEVIRT) && !text_is(managed->manager, MANAGER_OVIRT))
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "it belongs to %s; set a power.command that first takes it out of service there",
+                   managed->manager);
+}
+
 static int check_no_duty(const struct state *state, const struct view_host *h, struct err *err)
 {
     if (is_named_fencer(state, h->name))
         return err_set(err, ERR_CONFLICT, "it is a fencer");
     if (h->capability != NULL && count_served_storage(state, h) > 0)
         return refuse_storage(h->name, h->capability->serves[0], err);
+    if (check_manager_allows_power_off(h, err) < 0)
+        return -(int)err->code;
     /* skein power enable can move this duty, which helps only if it is the last one. */
     if (h->capability != NULL && h->capability->issuer)
         return err_set(err, ERR_CONFLICT, AWAKE_ISSUER_DUTY);
@@ -333,6 +350,8 @@ static int find_obstacle(const struct departures *d, const struct view_host *h,
     if (check_vote(d, h->name, kind, err) < 0)
         return -(int)err->code;
     if (kind == DEPARTURE_STANDBY && check_no_duty(d->state, h, err) < 0)
+        return -(int)err->code;
+    if (kind == DEPARTURE_WAKE_TEST && check_manager_allows_power_off(h, err) < 0)
         return -(int)err->code;
     if (check_no_vm_awaits_start(d, h, err) < 0 || check_duties_are_covered(d, h, err) < 0 ||
         check_no_own_work(d, h, kind, err) < 0)

@@ -6,6 +6,7 @@
 #include "agent/core/planning/voter_safety.h"
 #include "agent/core/sensors/bmc_result.h"
 #include "agent/core/state/hosts.h"
+#include "planner/core/model/manager.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
@@ -101,6 +102,23 @@ static void a_remaining_host_must_have_the_bmc(void **state _unused_)
     expect(&f, DEPARTURE_STANDBY, NULL);
     f.leaving = "hv3";
     expect(&f, DEPARTURE_STANDBY, "no host that stays up can wake it");
+}
+
+static void a_host_of_kubevirt_or_ovirt_needs_a_command(void **state _unused_)
+{
+    Skein__Managed managed = SKEIN__MANAGED__INIT;
+    struct cluster_facts f = make_facts("bmc"), scripted = make_facts("command");
+    f.hosts[2].bmcs = (char **)names;
+    f.hosts[2].n_bmcs = HOSTS;
+    f.hosts[3].managed = scripted.hosts[3].managed = &managed;
+    managed.manager = (char *)MANAGER_NOVA;
+    expect(&f, DEPARTURE_STANDBY, NULL);
+    managed.manager = (char *)MANAGER_KUBEVIRT;
+    expect(&f, DEPARTURE_STANDBY, "it belongs to KubeVirt");
+    managed.manager = (char *)MANAGER_OVIRT;
+    expect(&f, DEPARTURE_WAKE_TEST, "it belongs to oVirt");
+    expect(&f, DEPARTURE_UPDATE, NULL);
+    expect(&scripted, DEPARTURE_STANDBY, NULL);
 }
 
 static void the_bmc_must_respond_and_belong_to_the_host(void **state _unused_)
@@ -354,6 +372,7 @@ int main(void)
         cmocka_unit_test(own_work_keeps_a_host_up),
         cmocka_unit_test(a_quorum_in_one_room_matters_if_it_is_avoidable),
         cmocka_unit_test(a_remaining_host_must_have_the_bmc),
+        cmocka_unit_test(a_host_of_kubevirt_or_ovirt_needs_a_command),
         cmocka_unit_test(the_bmc_must_respond_and_belong_to_the_host),
         cmocka_unit_test(a_voter_without_the_bmc_matters_below_two_wakers),
         cmocka_unit_test(the_issuer_leaves_only_briefly),
