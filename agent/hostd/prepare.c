@@ -26,9 +26,9 @@ static int io_error(const char *path, struct err *err)
 /* Returns true if the file belongs to the agent. Prefixes also match SQLite's auxiliary files. */
 static bool is_agents(const char *name)
 {
-    static const char *const prefixes[] = {"skein.db",      "consensus.db",     "history.db",
-                                           STATE_FILE_WEEK, STATE_FILE_HOSTS,   "users.json",
-                                           "exported.json", "cluster-settings", RECORDED};
+    static const char *const prefixes[] = {
+        "skein.db",   "consensus.db",  "history.db",       STATE_FILE_WEEK, STATE_FILE_HOSTS,
+        "users.json", "exported.json", "cluster-settings", RECORDED,        "reserve"};
     for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
         if (starts_with(name, prefixes[i]))
             return true;

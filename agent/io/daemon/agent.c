@@ -37,6 +37,8 @@
 #include "agent/io/http/http.h"
 #include "agent/io/integrations/exporter.h"
 #include "agent/io/integrations/notifier.h"
+#include "agent/io/store/file_identity.h"
+#include "agent/io/store/space_reserve.h"
 #include "agent/io/store/store.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
@@ -279,16 +281,21 @@ static int open_stores(struct agent *a, struct err *err)
     _cleanup_(freep) char *consensus = xasprintf("%s/" STORE_CONSENSUS_FILE, a->config->state_dir);
     struct store_conf conf = {
         .path = a->store_path,
+        .reserve = a->config->state_dir,
         .loop = &a->loop,
         .on_fail = agent_store_failed,
         .arg = a,
     };
     int rc = file_make_directory(a->config->state_dir, 0700, err);
-    if (rc < 0 || (rc = store_open(&conf, &a->store, err)) < 0)
+    if (rc < 0 || (rc = file_identity_check(consensus, err)) < 0)
+        return rc;
+    space_reserve_prepare_start(a->config->state_dir);
+    if ((rc = store_open(&conf, &a->store, err)) < 0)
         return rc;
     conf.path = consensus;
     conf.kind = STORE_OF_CONSENSUS;
-    return store_open(&conf, &a->consensus_store, err);
+    rc = store_open(&conf, &a->consensus_store, err);
+    return rc < 0 ? rc : file_identity_record(consensus, err);
 }
 
 static int open_jobs(struct agent *a, struct err *err)

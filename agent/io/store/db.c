@@ -41,6 +41,8 @@ static const char *const consensus_steps[] = {
     "CREATE TABLE raft_snapshot(id INTEGER PRIMARY KEY CHECK(id = 1), idx INTEGER NOT NULL,"
     " term INTEGER NOT NULL, config BLOB NOT NULL, data BLOB NOT NULL);"
     "CREATE TABLE kv(key TEXT PRIMARY KEY NOT NULL, value BLOB NOT NULL) WITHOUT ROWID;",
+    /* 0.8.0 keeps the tables. The new number stops 0.7.0, which would misapply the newer log. */
+    "",
 };
 
 static const struct schema {
@@ -79,6 +81,7 @@ const char *store_db_get_damage_remedy(const struct store_db *db)
 int store_db_error(struct store_db *db, const char *what, struct err *err)
 {
     int rc = sqlite3_extended_errcode(db->sql);
+    db->is_full = (rc & 0xff) == SQLITE_FULL;
     switch (rc & 0xff) {
     case SQLITE_FULL:
         return err_set(err, ERR_IO,

@@ -115,6 +115,7 @@ struct store_db {
     msec patience;            /* with another process that holds the database */
     msec busy_since;          /* of the clock that never goes back */
     bool busy_told;           /* the log says that it is waited for */
+    bool is_full;             /* the last error was a lack of space */
     atomic_bool closing;      /* by any thread: no long waits any more */
     struct merkle_tree audit; /* as of the last operation applied */
     sqlite3_stmt *statements[STORE_STATEMENT_COUNT];

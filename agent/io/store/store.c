@@ -10,13 +10,15 @@
 #include <string.h>
 
 #include "agent/io/store/request.h"
+#include "agent/io/store/space_reserve.h"
 #include "proto/base/util.h"
 
 /* Bounds of what waits. Raft's batches are not counted against them: raft bounds itself, and a
  * refusal there would end this voter. */
 #define PENDING_MAX 4096 /* requests, until they are answered */
 #define QUEUE_MAX_BYTES (128u << 20)
-#define GROUP_MAX_BYTES (16u << 20) /* of one transaction: bounds how long a commit takes */
+#define GROUP_MAX_BYTES (16u << 20)    /* of one transaction: bounds how long a commit takes */
+#define RESERVE_PART_BYTES (32u << 10) /* about what a small transaction writes */
 
 struct list {
     struct request *first, **last;
@@ -110,12 +112,33 @@ static int write_group(struct store_db *db, const struct list *group, struct err
     return rv < 0 ? rv : store_db_commit(db, err);
 }
 
+/* Repeats a transaction that found the disk full. After a checkpoint, SQLite reuses the blocks of
+ * its log, which is often enough. Other programs take what is left of released space, so the
+ * reserve is spent in small parts. */
+static int write_group_with_reserve(struct store *s, const struct list *group)
+{
+    struct store_db *db = s->db;
+    const struct merkle_tree audit = db->audit;
+    for (uint64_t bytes = 0;; bytes = MAX(2 * bytes, (uint64_t)RESERVE_PART_BYTES)) {
+        db->is_full = false;
+        int rv = write_group(db, group, &s->why);
+        if (rv >= 0)
+            return rv;
+        bool may_repeat = db->is_full && s->conf.reserve != NULL;
+        store_db_rollback(db);
+        if (!may_repeat)
+            return rv;
+        if (bytes > 0 && !space_reserve_release(s->conf.reserve, bytes))
+            return rv;
+        db->audit = audit;
+        sqlite3_wal_checkpoint_v2(db->sql, NULL, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
+    }
+}
+
 static void do_writes(struct store *s, const struct list *group)
 {
-    if (!s->broken && write_group(s->db, group, &s->why) < 0) {
-        store_db_rollback(s->db);
+    if (!s->broken && write_group_with_reserve(s, group) < 0)
         s->broken = true;
-    }
     for (struct request *r = group->first; r != NULL; r = r->next) {
         store_batch_free(TAKE_PTR(r->batch));
         if (s->broken)

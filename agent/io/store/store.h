@@ -50,8 +50,9 @@ enum store_kind {
 struct store_conf {
     const char *path; /* of the database; its directory exists */
     enum store_kind kind;
-    uv_loop_t *loop;              /* borrowed until store_close has called back */
-    unsigned snapshots_max;       /* retention of planner snapshots; 0: 512 */
+    const char *reserve;    /* the directory of a reserve (space_reserve.h), or NULL; borrowed */
+    uv_loop_t *loop;        /* borrowed until store_close has called back */
+    unsigned snapshots_max; /* retention of planner snapshots; 0: 512 */
     uint64_t snapshots_max_bytes; /* compressed; 0: 256 MiB. The newest stays in any case */
     msec patience;                /* with another process that holds it; 0: STORE_PATIENCE */
     void (*on_fail)(void *arg, const struct err *err); /* once, at the first failed write */

@@ -21,6 +21,7 @@
 #include "agent/io/integrations/notifier.h"
 #include "agent/io/integrations/prometheus.h"
 #include "agent/io/integrations/publish.h"
+#include "agent/io/store/space_reserve.h"
 #include "proto/base/clock.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
@@ -92,7 +93,8 @@ static void report_state_disk(const struct agent *a, Skein__HostChecks *checks)
         return;
     if (((uint64_t)fs.f_bavail * fs.f_frsize >> 20) < STATE_DISK_LOW_MIB)
         health_report(checks, CHECK_STATE_DISK_LOW, a->config->host,
-                      "%s has less than %d MiB of free space, and the agent stops when it is full",
+                      "%s has less than %d MiB of free space, and the agent stops when its reserve "
+                      "is used up too",
                       a->config->state_dir, STATE_DISK_LOW_MIB);
 }
 
@@ -319,6 +321,9 @@ static void on_timer(uv_timer_t *timer)
     if (n_hosts > a->checks->n_hosts)
         agent_keep_hosts(a);
     a->checks->n_hosts = n_hosts;
+    /* Simulated hosts share one disk by the hundreds, and have no VMs that could fill it. */
+    if (!starts_with(a->config->hypervisor, "sim:"))
+        space_reserve_fill(a->config->state_dir, SPACE_RESERVE_BYTES);
     if (a->council == NULL || llabs(wall - a->checks->voucher_checked_at) < FILES_MS)
         return;
     a->checks->voucher_checked_at = wall;

@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
+#include "agent/io/store/space_reserve.h"
+
 /* ---- failing closed ---- */
 
 static void expect_failed_closed(struct world *w)
@@ -124,12 +126,8 @@ static void test_write_errors_fail_closed(void **state)
     expect_prefix(w, acknowledged + 2);
 }
 
-/* Runs in a child with its own mounts: 0 good, 77 not possible here. */
-static int full_disk(struct world *w)
+static void full_disk(struct world *w)
 {
-    if (unshare(CLONE_NEWNS) != 0 || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0 ||
-        mount("tmpfs", w->dir, "tmpfs", 0, "size=1m") != 0)
-        return 77;
     open_store(w);
     fill_until_failure(w);
     assert_err(-1, &w->err, ERR_IO, "disk is full");
@@ -137,21 +135,70 @@ static int full_disk(struct world *w)
     int acknowledged = w->done - w->failed;
     close_store(w);
     expect_prefix(w, acknowledged);
-    return 0;
 }
 
-static void test_a_full_disk_fails_closed(void **state)
+/* Takes all free space, as a VM's thin disk does. */
+static void grow_image(const struct world *w)
 {
-    struct world *w = *state;
+    static const char block[4096];
+    _cleanup_(freep) char *path = xasprintf("%s/vm.img", w->dir);
+    int fd = open(path, O_WRONLY | O_CREAT | O_APPEND, 0600);
+    while (write(fd, block, sizeof block) > 0)
+        ;
+    assert_int_equal(errno, ENOSPC);
+    close(fd);
+}
+
+static void full_disk_with_reserve(struct world *w)
+{
+    const int writes = 200;
+    w->conf.reserve = w->dir;
+    space_reserve_fill(w->dir, 2 << 20);
+    for (int start = 0; start < 2; start++) {
+        close_store(w);
+        grow_image(w);
+        space_reserve_prepare_start(w->dir);
+        open_store(w);
+        for (int i = 0; i < writes / 2; i++) {
+            grow_image(w);
+            write_audit(w, 1);
+        }
+    }
+    assert_false(store_failed(w->store));
+    expect_prefix(w, writes);
+    fill_until_failure(w); /* the reserve has an end */
+    expect_failed_closed(w);
+    close_store(w);
+}
+
+/* Runs the scenario in a child with its own mounts. */
+static void run_on_small_disk(struct world *w, const char *size, void (*scenario)(struct world *))
+{
     pid_t pid = fork();
-    if (pid == 0)
-        _exit(full_disk(w));
+    if (pid == 0) {
+        setenv("CMOCKA_TEST_ABORT", "1", 1);
+        if (unshare(CLONE_NEWNS) != 0 || mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0 ||
+            mount("tmpfs", w->dir, "tmpfs", 0, size) != 0)
+            _exit(77);
+        scenario(w);
+        _exit(0);
+    }
     int status;
     assert_int_equal(waitpid(pid, &status, 0), pid);
     if (WIFEXITED(status) && WEXITSTATUS(status) == 77)
         skip(); /* mounting is not allowed here */
     assert_true(WIFEXITED(status));
     assert_int_equal(WEXITSTATUS(status), 0);
+}
+
+static void test_a_full_disk_fails_closed(void **state)
+{
+    run_on_small_disk(*state, "size=1m", full_disk);
+}
+
+static void test_the_reserve_outlasts_a_full_disk(void **state)
+{
+    run_on_small_disk(*state, "size=4m", full_disk_with_reserve);
 }
 
 /* ---- crashes ---- */
@@ -312,6 +359,7 @@ int main(void)
         T(test_one_that_never_lets_go_fails_closed),
         T(test_write_errors_fail_closed),
         T(test_a_full_disk_fails_closed),
+        T(test_the_reserve_outlasts_a_full_disk),
         T(test_a_killed_writer_loses_nothing_acknowledged),
         T(test_a_torn_end_is_cut_off),
     };
