@@ -108,6 +108,7 @@ take_sources(skein_hostd_shared skein_agent_setup
     agent/setup/daemons.c
     agent/setup/fence_devices.c
     agent/setup/firewalld.c
+    agent/setup/rule_order.c
     agent/setup/virconf.c
 )
 

@@ -19,8 +19,7 @@
 #define VMS_PER_COMMAND 200 /* as the voters accept them */
 #define FENCE_TIMEOUT_MAX_S 3600
 #define FENCES_PER_HOUR_MAX 100
-#define HOSTS_NAMED 10 /* in one warning */
-#define VMS_NAMED 10   /* in one warning */
+#define VMS_NAMED 10 /* in one warning */
 
 /* ---- signing ---- */
 
@@ -72,36 +71,6 @@ static const char enable_warning[] =
     "Protected VMs cannot be started while the voters have no quorum. Running VMs keep running.\n"
     "If you add fence devices, Skein powers off a hung host, including its unprotected VMs.\n"
     "Enable high availability?";
-
-/* libvirt keeps firewall rules for the networks that it forwards or isolates. */
-static bool has_libvirt_firewall(const json_t *host)
-{
-    JSON_EACH (network, json_object_get(host, "connectivity"))
-        if (text_at(network, "forward") != NULL)
-            return true;
-    return false;
-}
-
-static void warn_of_firewall_reload(const struct cli *cli)
-{
-    _cleanup_json_ json_t *snapshot = NULL;
-    _cleanup_(buf_done) struct buf names = {0};
-    struct err err;
-    size_t n = 0;
-    if (cli_get(cli, "/v1/snapshot?fields=hosts", &snapshot, &err) < 0)
-        return;
-    JSON_EACH (host, json_object_get(snapshot, "hosts"))
-        if (has_libvirt_firewall(host) && n++ < HOSTS_NAMED)
-            buf_addf(&names, "%s%s", n > 1 ? ", " : "", text_of(host, "name"));
-    if (n > HOSTS_NAMED)
-        buf_addf(&names, " and %zu more", n - HOSTS_NAMED);
-    if (n > 0)
-        fprintf(stderr,
-                "warning: installing the start gate may reload libvirtd on %s, which puts "
-                "libvirt's firewall rules ahead of your own; if you forward ports to guests, apply "
-                "your rules again afterwards\n",
-                names.data);
-}
 
 struct enable_args {
     struct sign_args sign;
@@ -174,8 +143,6 @@ static CLI_COMMAND(
     if (json_is_true(json_object_get(ha, "enabled"))) {
         _cleanup_(freep) char *previous = ha_options_text(json_at(ha, "consent"));
         fprintf(stderr, "warning: this command replaces all current options: %s\n", previous);
-    } else {
-        warn_of_firewall_reload(cli);
     }
     if ((rc = sign_prompt_for_confirmation(cli, &a.sign, enable_warning)) != 0)
         return rc;

@@ -1,8 +1,10 @@
 #include "agent/ctl/setup/services.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 #include "agent/ctl/common/run.h"
+#include "agent/setup/rule_order.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
@@ -16,6 +18,15 @@ static const char *const modular_sockets[] = {"virtqemud.socket",     "virtstora
                                               "virtnetworkd.socket",  "virtsecretd.socket",
                                               "virtnwfilterd.socket", "virtinterfaced.socket",
                                               "virtproxyd.socket",    "virtproxyd-admin.socket"};
+
+static const struct rule_order_shell firewall_shell = {run_program, usleep};
+
+static void restore_rule_order(const json_t *rules)
+{
+    struct err err = {0};
+    if (rule_order_restore(&firewall_shell, rules, &err) < 0)
+        fprintf(stderr, "warning: %s\n", err.msg);
+}
 
 /* systemctl VERB UNIT [UNIT] */
 static int systemctl(const char *verb, const char *unit, const char *other, struct err *err)
@@ -165,12 +176,15 @@ int services_start(const struct services *s, struct undo *undo, struct err *err)
         return rc;
     if ((rc = start_modular_sockets(s, undo, err)) < 0)
         return rc;
+    _cleanup_json_ json_t *rules = rule_order_read(&firewall_shell);
     if (s->listen)
         rc = open_socket(d, err);
     else if (s->serve)
         rc = systemctl("restart", d->tls, NULL, err);
     if (rc == 0 && s->qemu && (strcmp(d->qemu, d->tls) != 0 || !(s->listen || s->serve)))
         rc = systemctl("restart", d->qemu, NULL, err);
+    if (s->listen || s->serve || s->qemu)
+        restore_rule_order(rules);
     if (rc == 0 && s->agent)
         rc = systemctl("enable", AGENT, NULL, err);
     return rc == 0 && s->agent ? systemctl("restart", AGENT, NULL, err) : rc;
@@ -214,6 +228,7 @@ int services_restore(const struct undo *undo, struct err *err)
     enum libvirt_kind kind = services_kind();
     const struct libvirt_daemons *d = libvirt_daemons(kind);
     bool modular = kind == LIBVIRT_MODULAR;
+    _cleanup_json_ json_t *rules = rule_order_read(&firewall_shell);
     int rc = 0;
     JSON_EACH_MEMBER (unit, state, json_object_get(undo->doc, "units")) {
         bool enabled =
@@ -232,5 +247,8 @@ int services_restore(const struct undo *undo, struct err *err)
         return rc;
     if (rc == 0)
         rc = systemctl(modular ? "try-restart" : "restart", d->tls, NULL, err);
-    return rc == 0 && strcmp(d->qemu, d->tls) != 0 ? systemctl("restart", d->qemu, NULL, err) : rc;
+    if (rc == 0 && strcmp(d->qemu, d->tls) != 0)
+        rc = systemctl("restart", d->qemu, NULL, err);
+    restore_rule_order(rules);
+    return rc;
 }

@@ -6,8 +6,11 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "agent/io/base/command_run.h"
 #include "agent/io/host/boot.h"
+#include "agent/setup/rule_order.h"
 #include "proto/base/hash.h"
+#include "proto/base/log.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
@@ -16,6 +19,8 @@
 
 #define HOOK_DIRECTORY "/etc/libvirt/hooks/qemu.d"
 #define SMALL_FILE_MAX 16384
+#define RULES_MAX (16u << 20)
+#define FIREWALL_TIMEOUT_MS 3000
 #define RELOAD_US 300000 /* the daemon reloads in a thread of its own and reports nothing */
 
 char *start_gate_path(const char *state_dir, const char *prefix, const char *name)
@@ -52,15 +57,33 @@ static bool signal_daemon(const char *name)
            strncmp(comm, name, strlen(name)) == 0 && kill((pid_t)pid, SIGHUP) == 0;
 }
 
+static int run_firewall_tool(const char *const argv[], const char *input, char **ret,
+                             struct err *err)
+{
+    _cleanup_(freep) char *output = xmalloc(RULES_MAX);
+    int status = 0;
+    if (command_run(argv, input, FIREWALL_TIMEOUT_MS, output, RULES_MAX, &status, err) < 0)
+        return -(int)err->code;
+    if (status != 0)
+        return err_set(err, ERR_IO, "%s: %.200s", argv[0], output);
+    *ret = TAKE_PTR(output);
+    return 0;
+}
+
 /* libvirt looks for hooks only when it starts or reloads. libvirtd then also inserts its firewall
- * rules again, ahead of any that forward ports to running guests. */
+ * rules again. */
 static int reload_libvirt(const char *marker, struct err *err)
 {
+    static const struct rule_order_shell shell = {run_firewall_tool, usleep};
+    _cleanup_json_ json_t *rules = rule_order_read(&shell);
+    struct err order = {0};
     if (!signal_daemon("virtqemud") && !signal_daemon("libvirtd"))
         return err_set(err, ERR_UNAVAILABLE,
                        "cannot reload libvirt, because neither /run/virtqemud.pid nor "
                        "/run/libvirtd.pid names a running daemon");
     usleep(RELOAD_US);
+    if (rule_order_restore(&shell, rules, &order) < 0)
+        log_warn("%s", order.msg);
     return file_write(marker, "", 0, FILE_KEY_MODE, FILE_ANY_GROUP, err);
 }
 
