@@ -45,6 +45,12 @@ int settings_serve(const char *conf, const struct settings_members *members, cha
     if (virconf_parse(text, &parsed, err) < 0)
         return -(int)err->code;
     const struct virconf_entry *list = virconf_find(&parsed, "tls_allowed_dn_list");
+    if (list == NULL && members->others && members->is_first_setup)
+        return err_set(err, ERR_CONFLICT,
+                       "libvirt trusts another CA and admits all certificates, so the keys of the "
+                       "cluster's QEMU processes would control it too; list its present clients, "
+                       "as in tls_allowed_dn_list = [ \"O=Backup,CN=*\" ], or set an empty list if "
+                       "it has none, and repeat the setup");
     bool missing = list == NULL && !members->others && members->n_names > 0;
     for (size_t i = 0; list != NULL && i < members->n_names; i++)
         missing = missing || !texts_contain_n(list->items, list->n_items, members->names[i]);

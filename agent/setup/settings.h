@@ -18,10 +18,12 @@
 struct settings_members {
     const char *const *names; /* whom libvirt is to let in: "O=dc1,OU=libvirt,CN=*" ... */
     size_t n_names;
-    bool others; /* it serves clients of somebody else's authority: without a list, it stays so */
+    bool others;         /* it serves clients of another CA, which a new list would shut out */
+    bool is_first_setup; /* it does not trust the cluster's CA yet */
 };
 
-/* libvirtd.conf or virtproxyd.conf. ERR_INVALID: libvirt itself refuses the file. */
+/* libvirtd.conf or virtproxyd.conf. ERR_INVALID: libvirt itself refuses the file.
+ * ERR_CONFLICT: trusting the cluster's CA would open libvirt to all of that CA's certificates. */
 int settings_serve(const char *conf, const struct settings_members *members, char **ret,
                    struct err *err);
 /* qemu.conf: a lock manager, and migrations that verify the other end. */

@@ -133,7 +133,9 @@ systemd-sysusers skein-agent.conf || :
 %preun agent
 if [ "$1" -eq 0 ]; then
     # Hosts in standby stay off without the agents.
-    timeout 10 skein setup --undo --dry-run 2>/dev/null | grep '^warning: ' >&2 || :
+    if timeout 10 skein setup --undo --dry-run 2>&1 | grep 'are in standby' >&2; then
+        exit 1
+    fi
     systemctl --quiet --no-reload disable skein-agent.service skein-report.timer || :
     [ ! -d /run/systemd/system ] || systemctl stop 'skein-*' || :
     # Without an agent, nothing would ever delete these copies of guests' disks.

@@ -119,7 +119,8 @@ static int find_libvirt(const json_t *order, enum libvirt_kind kind, struct chan
     const struct libvirt_daemons *d = libvirt_daemons(kind);
     _cleanup_(freep) char *path = xasprintf(LIBVIRT "%s", d->tls_conf), *serve = NULL, *qemu = NULL;
     _cleanup_(freep) char *own = xasprintf("O=%s,OU=libvirt,CN=*", text_of(order, "cluster"));
-    struct settings_members m = {.others = serves_others(order)};
+    struct settings_members m = {.others = serves_others(order),
+                                 .is_first_setup = !file_exists(HOST_PKI "/skein/machines.pem")};
     _cleanup_(freep) const char **names = texts_of(order, "members", &m.n_names);
     char *text = NULL;
     names[m.n_names] = names[0]; /* there is room for one more: ours is the first */
@@ -128,7 +129,10 @@ static int find_libvirt(const json_t *order, enum libvirt_kind kind, struct chan
     m.names = names;
     if (read_file(path, &serve, err) < 0)
         return -(int)err->code;
-    if (settings_serve(serve, &m, &text, err) < 0)
+    int rc = settings_serve(serve, &m, &text, err);
+    if (rc == -ERR_CONFLICT)
+        return err_wrap(err, "%s", path);
+    if (rc < 0)
         return err_wrap(err, "%s has an error that libvirt would reject", path);
     c->serve = add(c, path, serve, text);
     if (read_file(LIBVIRT "qemu.conf", &qemu, err) < 0)

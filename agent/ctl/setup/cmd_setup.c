@@ -28,7 +28,7 @@ struct setup_args {
     struct fleet_options fleet; /* the options as typed; fleet() adds the defaults */
     const char *hosts, *inventory, *limit, *certificates, *peers, *voters, *address, *order,
         *witness;
-    bool yes, dry_run, undo, facts, signed_settings, signed_order, signed_ha;
+    bool yes, dry_run, undo, force, facts, signed_settings, signed_order, signed_ha;
 };
 
 static enum host_consent consent_of(const struct setup_args *a)
@@ -127,8 +127,9 @@ static int given_order(const char *path, json_t **ret, struct err *err)
                    "--order %s: the input was not written by this version of skein setup", path);
 }
 
-/* The packages' removal scripts print this line too. */
-static void warn_of_hosts_in_standby(const struct cli *cli)
+/* The packages' removal scripts search for "are in standby". An agent that does not answer could
+ * not wake a host either, so it prevents no removal. */
+static int check_no_host_in_standby(const struct cli *cli, struct err *err)
 {
     _cleanup_json_ json_t *doc = fetch_optional(cli, "/v1/hosts?fields=name,state");
     _cleanup_(buf_done) struct buf names = {0};
@@ -136,10 +137,13 @@ static void warn_of_hosts_in_standby(const struct cli *cli)
     JSON_EACH (host, json_at(doc, "hosts"))
         if (json_path_equals(host, "state", "standby"))
             buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", text_of(host, "name"));
-    if (names.len > 0)
-        printf("warning: these hosts are in standby, and stay off without the voters: %s; before "
-               "you uninstall more hosts, run: skein power disable && skein host wake --all\n",
-               names.data);
+    if (names.len == 0)
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "these hosts are in standby, and stay off without the voters: %.200s; first run "
+                   "skein power disable && skein host wake --all, or go ahead with skein setup "
+                   "--undo --force, or with " HOST_IGNORE_STANDBY "=1 before apt or dnf",
+                   names.data);
 }
 
 static int this_host(const struct setup_args *a, struct err *err)
@@ -212,7 +216,7 @@ static int fleet(const struct cli *cli, const struct setup_args *a, struct err *
                                inventory_add(&hosts, a->witness, err) < 0))
         return -(int)err->code;
     if (a->undo)
-        return fleet_undo(&hosts, directory, consent_of(a), err);
+        return fleet_undo(&hosts, directory, consent_of(a), a->force, err);
     struct fleet_options o = a->fleet;
     o.directory = directory;
     o.admin = o.admin != NULL ? o.admin : name;
@@ -253,6 +257,7 @@ CLI_COMMAND(
     OPTION("-y, --yes", a.yes, "do not ask for confirmation"),
     OPTION("--dry-run", a.dry_run, "show the changes without making them"),
     OPTION("--undo", a.undo, "restore every file to its state before the setup"),
+    OPTION("--force", a.force, "with --undo: go ahead although hosts are in standby"),
     OPTION("--witness HOST", a.witness,
            "also set up HOST as a witness, which votes but runs no VMs and\n"
            "needs no libvirt; two hosts need one for high availability"),
@@ -347,6 +352,8 @@ CLI_COMMAND(
         return cli_usage(cli, "--repository and --repository-key require each other");
     if (a.fleet.repository != NULL && (!many || a.undo || a.fleet.packages != NULL))
         return cli_usage(cli, "--repository requires hosts, and excludes --packages and --undo");
+    if (a.force && !a.undo)
+        return cli_usage(cli, "--force requires --undo");
     if (a.limit != NULL && a.inventory == NULL && a.hosts == NULL)
         return cli_usage(cli, "--limit requires --inventory");
     if (check_storage_options(&a.fleet, many && !a.undo, err) < 0)
@@ -367,7 +374,8 @@ CLI_COMMAND(
         cli_print_json(facts);
         return 0;
     }
-    if (a.undo && !many)
-        warn_of_hosts_in_standby(cli);
+    bool ignores_standby = a.force || is_nonempty(getenv(HOST_IGNORE_STANDBY));
+    if (a.undo && !many && !ignores_standby && check_no_host_in_standby(cli, err) < 0)
+        return cli_failed(err);
     return (many ? fleet(cli, &a, err) : this_host(&a, err)) < 0 ? cli_failed(err) : 0;
 }

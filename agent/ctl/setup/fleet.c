@@ -333,11 +333,12 @@ int fleet_setup(struct inventory *hosts, const struct fleet_options *o, struct e
     "elif [ -e $kept/loader ] && ! command -v skein >/dev/null; then "                             \
     "$kept/loader --library-path $kept $kept/skein setup --undo " how "; "                         \
     "else skein setup --undo " how "; fi"
+#define IGNORE_STANDBY "export " HOST_IGNORE_STANDBY "=1; "
 
 static int undo_all(const struct ssh *ssh, struct ssh_task *tasks, size_t n,
-                    enum host_consent consent, struct err *err)
+                    enum host_consent consent, bool ignores_standby, struct err *err)
 {
-    ssh_all(ssh, UNDO("--dry-run"), tasks, n);
+    ssh_all(ssh, ignores_standby ? IGNORE_STANDBY UNDO("--dry-run") : UNDO("--dry-run"), tasks, n);
     if (fleet_failures(tasks, n, err) < 0)
         return -(int)err->code;
     size_t unchanged = 0;
@@ -349,7 +350,8 @@ static int undo_all(const struct ssh *ssh, struct ssh_task *tasks, size_t n,
         return 0;
     if (host_agree(consent, "Revert these changes and stop the agents?", err) < 0)
         return -(int)err->code;
-    ssh_all(ssh, UNDO("--yes"), tasks, n);
+    /* A refusal at this point would leave some hosts undone. */
+    ssh_all(ssh, IGNORE_STANDBY UNDO("--yes"), tasks, n);
     if (fleet_failures(tasks, n, err) < 0)
         return -(int)err->code;
     puts("undone; each agent's state was moved to /var/lib/skein/undone-* on its host\nthe "
@@ -359,7 +361,7 @@ static int undo_all(const struct ssh *ssh, struct ssh_task *tasks, size_t n,
 }
 
 int fleet_undo(struct inventory *hosts, const char *directory, enum host_consent consent,
-               struct err *err)
+               bool ignores_standby, struct err *err)
 {
     _cleanup_(ssh_close) struct ssh ssh = {0};
     _cleanup_json_ json_t *notes = NULL;
@@ -369,7 +371,7 @@ int fleet_undo(struct inventory *hosts, const char *directory, enum host_consent
     struct ssh_task *tasks = xcalloc(hosts->n, sizeof *tasks);
     for (size_t i = 0; i < hosts->n; i++)
         tasks[i].host = &hosts->hosts[i];
-    int rc = undo_all(&ssh, tasks, hosts->n, consent, err);
+    int rc = undo_all(&ssh, tasks, hosts->n, consent, ignores_standby, err);
     for (size_t i = 0; i < hosts->n; i++)
         ssh_task_done(&tasks[i]);
     free(tasks);

@@ -64,8 +64,10 @@ int fleet_drop(const char *directory, const char *host, struct err *err)
 
 int fleet_stop(const char *directory, const char *host, struct err *err)
 {
+    /* The cluster stays, and can still wake its hosts. */
     return run_on(directory, host,
-                  "if [ -e " HOST_UNDO " ]; then skein setup --undo --yes; fi && "
+                  "if [ -e " HOST_UNDO " ]; then " HOST_IGNORE_STANDBY
+                  "=1 skein setup --undo --yes; fi && "
                   "systemctl disable --now skein-agent",
                   NULL, err);
 }

@@ -21,6 +21,8 @@
 #define HOST_UNDO "/var/lib/skein/setup"
 #define HOST_SOCKET "--socket=/run/skein/agent.sock" /* overrides a context on that host */
 #define HOST_NOTHING "nothing to change\n"           /* the whole answer then */
+/* The environment's form of --force, for package managers, and for hosts of any version. */
+#define HOST_IGNORE_STANDBY "SKEIN_IGNORE_STANDBY"
 
 enum host_consent { HOST_ASK, HOST_YES, HOST_DRY_RUN };
 

@@ -77,13 +77,7 @@ static void check_list(const struct check *c)
                   : list == NULL ? " ]"
                                  : "",
                   c->host->directory, d->tls_conf, d->restart);
-    if (others)
-        finding_advise(
-            c->f, "LIBVIRT_OPEN", remedy,
-            "%s/%s sets no tls_allowed_dn_list, because %s also serves clients of another CA. As a "
-            "result, any certificate from either CA can control this host",
-            c->host->directory, d->tls_conf, d->tls);
-    else if (list == NULL)
+    if (list == NULL)
         finding_add(c->f, "LIBVIRT_OPEN", remedy,
                     "%s/%s, which %s reads, sets no tls_allowed_dn_list: any certificate from a "
                     "trusted CA can control this host",

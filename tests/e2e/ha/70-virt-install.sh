@@ -65,8 +65,11 @@ wait_until 30 plan_waits "$ASK"
 admin plan cancel --yes "$(<"$WORK/plan")" >/dev/null
 check "an admin allows their move" admin config set --yes network.movable default
 check "the preview of a drain names the NAT network and the deleted image" wait_until 30 preview_is_complete
-check "enabling HA warns of libvirt's firewall rules" prints "firewall rules" admin ha enable --yes
+lab exec "$home" iptables -I LIBVIRT_FWI -d 192.168.122.5 -p tcp --dport 80 -j ACCEPT
+first_rule() { lab exec "$home" iptables -S LIBVIRT_FWI 1; }
+check "high availability is enabled" admin ha enable --yes
 check "the VMs are protected" wait_until 30 are_protected "${vms[@]}"
+check "a forwarded port is still ahead of libvirt's rules" wait_until 20 prints "dport 80" first_rule
 
 check "the host is drained" admin drain --yes "$home"
 check "the drain's plan succeeds" approve_next_plan

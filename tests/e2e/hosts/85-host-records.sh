@@ -39,7 +39,8 @@ check "the policy is switched off" skein policy off --yes night_consolidation $(
 check "standby is requested" on_each standby
 check "and recorded" wait_until 60 phases "standby standby standby"
 check "with no migration in progress" eval 'skein host list -o json | jq -e "all(.hosts[]; .in_flight == 0)"'
-check "uninstalling warns of them" prints "stay off without the voters: hv2, hv4, hv6" eval 'skein setup --undo --dry-run || true'
+check "uninstalling is refused" is_refused_with "stay off without the voters: hv2, hv4, hv6" skein setup --undo --dry-run
+check "unless it is forced" omits "are in standby" eval 'skein setup --undo --dry-run --force 2>&1 || true'
 
 sim power hv2 wake
 check "a manual power-on is recorded" wait_until 60 phases "on standby standby"
@@ -78,6 +79,7 @@ cp -a "$state" "$WORK/state"
 mount -t tmpfs -o size=48m tmpfs "$state"
 at_exit umount --lazy "$state"
 cp -a "$WORK/state/." "$state"
+rm -f "$state/consensus.db.identity" # the copy is current
 sim agent start hv3
 status() { skein status -o json || true; }
 has_run_out_of_space() {

@@ -57,6 +57,8 @@ check "hv2 does, from a folder of its own" serves hv2 'mkdir /etc/ssl/virt; cp c
     echo "default_tls_x509_cert_dir = \"/etc/ssl/virt\"" >>/etc/libvirt/qemu.conf'
 served() { for host in hv1 hv2; do desk "virsh -c 'qemu+tls://$host/system?pkipath=/root/$host' list"; done; }
 check "other clients are served" served
+check "a libvirt that admits every certificate is refused" is_refused_with tls_allowed_dn_list desk "skein setup hv1 hv2 --yes 2>&1"
+on hv1 sh -c 'echo "tls_allowed_dn_list = [ \"O=Backup,CN=*\" ]" >>/etc/libvirt/libvirtd.conf'
 
 # What stands below /etc, with modes and owners; without what the packages bring.
 files() {
@@ -85,8 +87,7 @@ check "one command makes a cluster of three" prints "hosts    3 up" step "skein 
 check "it is healthy" wait_until 20 healthy hv3
 check "with high availability" wait_until 20 desk 'skein status | grep "^high availability: 1 VM protected"'
 check "which can be disabled" desk 'skein ha disable --yes'
-check "the doctor warns that hv1 lets in whom it did" clean hv1 LIBVIRT_OPEN
-check "and finds nothing on the others" eval 'clean hv2; clean hv3'
+check "the doctor finds nothing" eval 'clean hv1; clean hv2; clean hv3'
 check "the second time nothing changes" prints "nothing to change" desk 'skein setup hv1 hv2 hv3 192.0.2.3'
 check "other clients are served" served
 check "own settings stay" on hv1 grep -q '^max_clients = 4000 # ours' /etc/libvirt/libvirtd.conf

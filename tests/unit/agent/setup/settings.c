@@ -33,6 +33,20 @@ static void the_list_lets_members_in_and_others_stay(void **state _unused_)
            "tls_allowed_dn_list = [ \"O=dc1,OU=libvirt,CN=*\" ]\n");
 }
 
+static void a_first_setup_needs_the_list_of_other_clients(void **state _unused_)
+{
+    static const char *const names[] = {ours};
+    const struct settings_members m = {
+        .names = names, .n_names = 1, .others = true, .is_first_setup = true};
+    struct err err = {0};
+    _cleanup_(freep) char *after = NULL;
+    assert_err(settings_serve("listen_tcp = 0\n", &m, &after, &err), &err, ERR_CONFLICT,
+               "and repeat the setup");
+    assert_ok(settings_serve("tls_allowed_dn_list = [ \"CN=desk\" ]\n", &m, &after, &err), &err);
+    assert_string_equal(after,
+                        "tls_allowed_dn_list = [ \"CN=desk\", \"O=dc1,OU=libvirt,CN=*\" ]\n");
+}
+
 static void qemu_locks_and_verifies(void **state _unused_)
 {
     static const struct {
@@ -115,6 +129,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_list_lets_members_in_and_others_stay),
+        cmocka_unit_test(a_first_setup_needs_the_list_of_other_clients),
         cmocka_unit_test(qemu_locks_and_verifies),
         cmocka_unit_test(an_own_listener_listens),
         cmocka_unit_test(unknown_names_get_their_line),
