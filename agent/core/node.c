@@ -401,7 +401,7 @@ static void dispatch(struct node *node, struct step *s, const struct event *even
         event->task->finish(event->task->context, s, &event->err, event->task_result);
         break;
     case EVENT_API:
-        if (start_gate_is_token(event->token))
+        if (start_gate_is_token(event->token) && !text_is(event->call->method, "GET"))
             start_gate_ask(node->gate, s, event->token, event->call, node->leader[0] != '\0');
         else
             api_call(node->api, &context, event->token, event->call);

@@ -12,7 +12,8 @@
 
 #include "agent/core/inventory/reporter.h"
 
-/* Marks the tokens of the hook's questions among those of EVENT_API. */
+/* Marks the tokens of the hook's questions among those of EVENT_API. A GET with such a token is an
+ * ordinary call of the API. */
 #define START_GATE_TOKEN (UINT64_C(1) << 59)
 
 static inline bool start_gate_is_token(uint64_t token)

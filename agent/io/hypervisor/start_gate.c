@@ -18,6 +18,7 @@
 #include "tls/pki/file.h"
 
 #define HOOK_DIRECTORY "/etc/libvirt/hooks/qemu.d"
+#define LOADED "loaded"
 #define SMALL_FILE_MAX 16384
 #define RULES_MAX (16u << 20)
 #define FIREWALL_TIMEOUT_MS 3000
@@ -96,7 +97,7 @@ int start_gate_install(const char *state_dir, bool at_once, struct err *err)
     if (replaced != NULL)
         *replaced = '\0';
     _cleanup_(freep) char *script = hook_script(program, state_dir), *installed = NULL;
-    _cleanup_(freep) char *marker = start_gate_path(state_dir, "", "loaded");
+    _cleanup_(freep) char *marker = start_gate_path(state_dir, "", LOADED);
     if (file_read(START_GATE_HOOK, SMALL_FILE_MAX, &installed, NULL, NULL) < 0 ||
         strcmp(installed, script) != 0 || access(START_GATE_HOOK, X_OK) != 0) {
         /* libvirt remembers only that a QEMU hook exists, so a new script needs no reload. */
@@ -122,9 +123,34 @@ static bool has_file(const char *state_dir, const char *name)
     return file_exists(path);
 }
 
+bool start_gate_is_loaded(const char *state_dir)
+{
+    return has_file(state_dir, LOADED) && access(START_GATE_HOOK, X_OK) == 0;
+}
+
+static bool has_departures(const char *state_dir)
+{
+    glob_t found = {0};
+    _cleanup_(freep) char *pattern = start_gate_path(state_dir, START_GATE_DEPARTED, "*");
+    bool any = glob(pattern, GLOB_NOSORT, NULL, &found) == 0;
+    globfree(&found);
+    return any;
+}
+
 bool start_gate_is_needed(const char *state_dir)
 {
-    return has_file(state_dir, START_GATE_PROTECTED) || has_file(state_dir, START_GATE_GUARDED);
+    return has_file(state_dir, START_GATE_PROTECTED) || has_file(state_dir, START_GATE_GUARDED) ||
+           has_departures(state_dir);
+}
+
+static void delete_files(const char *state_dir, const char *prefix)
+{
+    glob_t found = {0};
+    _cleanup_(freep) char *pattern = start_gate_path(state_dir, prefix, "*");
+    bool any = glob(pattern, 0, NULL, &found) == 0;
+    for (size_t i = 0; any && i < found.gl_pathc; i++)
+        unlink(found.gl_pathv[i]);
+    globfree(&found);
 }
 
 /* `text` NULL deletes the file. */
@@ -142,6 +168,20 @@ static int store_list(const char *state_dir, const char *name, const char *text,
     if (file_make_directory(directory, 0700, err) < 0)
         return -(int)err->code;
     return file_write(path, text, strlen(text), FILE_KEY_MODE, FILE_ANY_GROUP, err);
+}
+
+int start_gate_record_departure(const char *state_dir, const char *name, const char *uuid,
+                                struct err *err)
+{
+    _cleanup_(freep) char *file = xasprintf(START_GATE_DEPARTED "%s", name);
+    if (strchr(name, '/') != NULL)
+        return err_set(err, ERR_INVALID, "\"%s\" is not the name of a VM", name);
+    return store_list(state_dir, file, uuid, err);
+}
+
+void start_gate_forget_departures(const char *state_dir)
+{
+    delete_files(state_dir, START_GATE_DEPARTED);
 }
 
 bool start_gate_is_booting(const char *state_dir)
@@ -165,13 +205,8 @@ static int keep_boot_guarded(const char *state_dir, struct err *err)
 /* The agent has already read the deferred starts. */
 static int end_boot(const char *state_dir, struct err *err)
 {
-    glob_t found = {0};
-    _cleanup_(freep) char *pattern = start_gate_path(state_dir, START_GATE_DEFERRED, "*");
     _cleanup_(freep) char *text = xasprintf("%llu\n", (unsigned long long)boot_identity());
-    bool any = glob(pattern, 0, NULL, &found) == 0;
-    for (size_t i = 0; any && i < found.gl_pathc; i++)
-        unlink(found.gl_pathv[i]);
-    globfree(&found);
+    delete_files(state_dir, START_GATE_DEFERRED);
     if (start_gate_is_booting(state_dir) && keep_boot_guarded(state_dir, err) < 0)
         return -(int)err->code;
     return store_list(state_dir, "boot", text, err);

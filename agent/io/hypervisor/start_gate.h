@@ -7,7 +7,10 @@
  *
  * A second list has the VMs that are guarded after a boot. The hook defers their starts until the
  * agent has reached the voters, and asks the agent for some minutes more, because libvirt-guests
- * starts one VM after another. Without high availability, the hook does nothing else. */
+ * starts one VM after another.
+ *
+ * A VM that has left with its disks has a record. A tool on this host may then miss the VM and
+ * create it again, so the hook refuses another VM of that name while the cluster has the first. */
 #ifndef SKEIN_AGENT_IO_HYPERVISOR_START_GATE_H
 #define SKEIN_AGENT_IO_HYPERVISOR_START_GATE_H
 
@@ -32,6 +35,8 @@
  * were refused during the boot. */
 #define START_GATE_USED "used-"
 #define START_GATE_DEFERRED "deferred-"
+/* The prefix of a record. The VM's name follows, and the file holds the VM's UUID. */
+#define START_GATE_DEPARTED "departed-"
 /* The hook refuses this VM, and creates the file START_GATE_PROBED if it can reach the agent
  * (agent/io/libvirt/vm/gate_probe.h). */
 #define START_GATE_PROBE_NAME "skein-start-gate-probe"
@@ -41,6 +46,8 @@
 /* The hook sends one line, "KIND LISTED UUID [DISK-KEY]...". The agent answers START_GATE_YES, or
  * the reason. */
 #define START_GATE_YES "yes"
+/* The line "gone - UUID NAME" asks whether the cluster no longer has this VM under that name. */
+#define START_GATE_ASK_GONE "gone"
 
 /* The hook's entry into the libvirt module. Adds the keys of the disks that the VM will write to.
  * Returns ERR_EXISTS if another VM on this host writes to one of them. */
@@ -49,7 +56,11 @@ typedef int start_gate_disk_check(const char *xml, struct disk_keys *keys, struc
 /* Stores the lists of an HV_GATE job, and ends the boot. Removes the hook if no list needs it. */
 int start_gate_store(const char *state_dir, const char *protected, const char *boot_guarded,
                      struct err *err);
-bool start_gate_is_needed(const char *state_dir); /* by a stored list */
+bool start_gate_is_needed(const char *state_dir); /* by a stored list or a record */
+int start_gate_record_departure(const char *state_dir, const char *name, const char *uuid,
+                                struct err *err);
+void start_gate_forget_departures(const char *state_dir);
+bool start_gate_is_loaded(const char *state_dir); /* libvirt was reloaded for the installed hook */
 /* Unless `at_once` is set, libvirt may use the hook only after its next start. */
 int start_gate_install(const char *state_dir, bool at_once, struct err *err);
 int start_gate_uninstall(struct err *err);

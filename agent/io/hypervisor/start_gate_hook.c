@@ -26,6 +26,7 @@
 #define INCOMING_S 60
 #define GRANT_TIMEOUT_S 20 /* longer than the agent waits for the voters */
 #define OTHER_TIMEOUT_S 5
+#define DELETION_TRIES 5    /* a second apart; a VM that was just deleted may still be listed */
 #define WRITER_TIMEOUT_S 10 /* longer than the agent waits for another writer to stop */
 
 struct gate_vm {
@@ -259,11 +260,49 @@ static int refuse(const struct gate_vm *vm, bool incoming, const char *answer, c
     return 1;
 }
 
+/* The name now belongs to this VM. The departed VM itself may still fail to migrate back. */
+static void forget_departed_namesake(const struct gate_vm *vm, bool incoming)
+{
+    _cleanup_(freep) char *name = xasprintf(START_GATE_DEPARTED "%s", vm->name);
+    _cleanup_(freep) char *path = start_gate_path(vm->state_dir, "", name);
+    if (!incoming || !is_in_file(vm, name))
+        unlink(path);
+}
+
+/* Returns false if the VM has the name of another VM that has left, and that may still exist. */
+static bool check_not_created_again(const struct gate_vm *vm)
+{
+    char answer[ERR_MSG_MAX];
+    _cleanup_(freep) char *path = start_gate_path(vm->state_dir, START_GATE_DEPARTED, vm->name);
+    _cleanup_(freep) char *uuid = NULL;
+    if (file_read(path, UUID_SIZE, &uuid, NULL, NULL) < 0 || strcmp(uuid, vm->uuid) == 0)
+        return true;
+    _cleanup_(freep) char *line = xasprintf(START_GATE_ASK_GONE " - %s %s\n", uuid, vm->name);
+    bool answered = true;
+    for (unsigned i = 0; i < DELETION_TRIES && answered; i++) {
+        sleep(i > 0);
+        answered = ask_agent(vm->state_dir, line, OTHER_TIMEOUT_S, answer, sizeof answer);
+        if (answered && strcmp(answer, START_GATE_YES) == 0)
+            return true;
+    }
+    fprintf(stderr,
+            "Skein's start gate refuses VM %s: another VM of that name has moved from this host "
+            "with its disks, and %s. A tool may have created the VM again. If you want both VMs, "
+            "use another name, or run as root: %s\n",
+            vm->name, answered ? answer : "skein-agent is not responding on this host",
+            SHELL("skein-agent --override-start-gate %s", vm->uuid));
+    return false;
+}
+
 static int prepare(struct gate_vm *vm)
 {
     char answer[ERR_MSG_MAX];
     bool incoming = is_incoming(vm);
-    if (use_override(vm, vm->name) || use_override(vm, vm->uuid))
+    bool is_overridden = use_override(vm, vm->name) || use_override(vm, vm->uuid);
+    if (!is_overridden && !incoming && !check_not_created_again(vm))
+        return 1;
+    forget_departed_namesake(vm, incoming);
+    if (is_overridden)
         return 0;
     if (!incoming && start_gate_is_booting(vm->state_dir) && is_in_file(vm, START_GATE_GUARDED))
         return refuse(vm, incoming, NULL,

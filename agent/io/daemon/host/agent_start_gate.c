@@ -21,6 +21,8 @@ struct gate_caller {
     uint64_t token; /* 0: the line is incomplete */
     char line[96 + DISK_KEYS_MAX * DISK_KEY_TEXT_LEN];
     size_t len;
+    char departed[UUID_SIZE]; /* the VM of a question START_GATE_ASK_GONE, or "" */
+    const char *name;         /* that VM's name, in `line` */
 };
 
 struct gate_socket {
@@ -68,11 +70,21 @@ static void line_received(struct gate_caller *c)
         hang_up(c);
         return;
     }
-    call.method = kind;
-    call.query = listed;
-    call.path = uuid;
-    call.has_body = 1;
-    call.body = (ProtobufCBinaryData){c->len - (size_t)keys_at, (uint8_t *)c->line + keys_at};
+    if (strcmp(kind, START_GATE_ASK_GONE) == 0) {
+        char *name = c->line + keys_at + (c->line[keys_at] == ' ');
+        name[strcspn(name, "\n")] = '\0';
+        c->name = name;
+        memcpy(c->departed, uuid, sizeof c->departed);
+        call.method = (char *)"GET";
+        call.path = (char *)"/v1/vms";
+        call.query = (char *)"fields=uuid,name,host";
+    } else {
+        call.method = kind;
+        call.query = listed;
+        call.path = uuid;
+        call.has_body = 1;
+        call.body = (ProtobufCBinaryData){c->len - (size_t)keys_at, (uint8_t *)c->line + keys_at};
+    }
     c->token = START_GATE_TOKEN | ++g->asked;
     agent_step(g->agent, &(struct event){.kind = EVENT_API, .token = c->token, .call = &call});
 }
@@ -140,6 +152,23 @@ void gate_socket_close(struct gate_socket *g)
     uv_close((uv_handle_t *)&g->pipe, background_free_handle_data);
 }
 
+/* Returns NULL if the answer to GET /v1/vms proves that the VM was deleted or renamed. */
+static char *describe_departed_vm(const struct gate_caller *c, const json_t *answer)
+{
+    JSON_EACH (vm, json_object_get(answer, "vms")) {
+        if (!json_path_equals(vm, "uuid", c->departed))
+            continue;
+        if (!json_path_equals(vm, "name", c->name))
+            return NULL;
+        return xasprintf("is now on %s", text_of(vm, "host"));
+    }
+    if (!json_is_false(json_object_get(answer, "partial")))
+        return xstrdup("the leader is not available to say where it is");
+    if (json_array_size(json_object_get(answer, "unlisted_hosts")) > 0)
+        return xstrdup("may be on a host that does not report its VMs");
+    return NULL;
+}
+
 bool gate_socket_answered(struct gate_socket *g, uint64_t token, const void *text, size_t len)
 {
     struct gate_caller *c = g != NULL ? g->callers : NULL;
@@ -150,7 +179,8 @@ bool gate_socket_answered(struct gate_socket *g, uint64_t token, const void *tex
     if (c == NULL)
         return true;
     _cleanup_json_ json_t *answer = json_loadb(text, len, 0, NULL);
-    const char *refusal = json_string_value(json_object_get(answer, "refusal"));
+    _cleanup_(freep) char *refusal = c->name != NULL ? describe_departed_vm(c, answer)
+                                                     : copy_or_null(text_at(answer, "refusal"));
     const char *line = refusal != NULL ? refusal : START_GATE_YES;
     uv_buf_t buffer = uv_buf_init((char *)(uintptr_t)line, (unsigned)strlen(line));
     if (answer != NULL)

@@ -234,5 +234,8 @@ int libvirt_take_proof(struct hypervisor *hv, const struct hv_move *move,
         return err_set(err, ERR_CONFLICT, "VM %s is still active on this host", move->vm);
     if (judge_originals(move, proof, here.present, err) < 0)
         return -(int)err->code;
-    return disks_left(call.conn, move, err);
+    int rc = disks_left(call.conn, move, err);
+    if (!here.present)
+        libvirt_guard_departed_name(lv, move);
+    return rc;
 }

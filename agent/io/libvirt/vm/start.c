@@ -228,19 +228,24 @@ static int forget(const struct libvirt *lv, virConnectPtr conn, const struct hv_
     return 0;
 }
 
-/* No VM's protection depends on this gate, so it is removed if it would keep VMs from starting. It
- * is not needed before the next boot, which saves a reload of libvirt. */
-static int install_gate_for_boots(struct libvirt *lv, struct err *err)
+/* A second reload during the first would save a disturbed order of the firewall rules. */
+static pthread_mutex_t gate_lock = PTHREAD_MUTEX_INITIALIZER;
+
+/* No VM's protection depends on this gate, so it is removed if it would keep VMs from starting. A
+ * gate that only guards the next boot needs no reload of libvirt. */
+static int install_optional_gate(struct libvirt *lv, bool at_once, struct err *err)
 {
     int rc = gate_probe_check_not_denied(err);
     if (rc == 0)
         rc = host_security_check_hooks("", err);
     if (rc == 0)
-        rc = start_gate_install(lv->state_dir, false, err);
+        rc = start_gate_install(lv->state_dir, at_once, err);
     if (rc == 0)
         rc = gate_probe_verify(lv, false, err);
-    if (rc == -ERR_INCOMPATIBLE)
+    if (rc == -ERR_INCOMPATIBLE) {
         start_gate_uninstall(&(struct err){0});
+        start_gate_forget_departures(lv->state_dir);
+    }
     return rc;
 }
 
@@ -253,7 +258,7 @@ static int store_gate(struct libvirt *lv, const struct hv_job *job, struct err *
         return 0;
     }
     if (job->definition == NULL)
-        return install_gate_for_boots(lv, err);
+        return install_optional_gate(lv, false, err);
     /* An installed gate stays, because VMs may already depend on it. */
     if (!file_exists(START_GATE_HOOK) && host_security_check_hooks("", err) < 0)
         return -(int)err->code;
@@ -265,7 +270,9 @@ static int store_gate(struct libvirt *lv, const struct hv_job *job, struct err *
 static int update_gate(struct libvirt *lv, const struct hv_job *job, struct err *err)
 {
     struct err flags;
+    pthread_mutex_lock(&gate_lock);
     int rc = store_gate(lv, job, err);
+    pthread_mutex_unlock(&gate_lock);
     bool is_denied = rc == -ERR_INCOMPATIBLE && !file_exists(START_GATE_HOOK);
     /* Any other failure leaves it open whether the gate works. */
     if ((rc == 0 || is_denied) && autostart_stand_in_for_gate(lv, is_denied, &flags) < 0)
@@ -273,10 +280,43 @@ static int update_gate(struct libvirt *lv, const struct hv_job *job, struct err 
     return rc;
 }
 
+static bool can_have_gate(struct libvirt *lv)
+{
+    return libvirt_is_local(lv) && strstr(lv->uri, "/system") != NULL && lv->state_dir != NULL;
+}
+
+static int guard_name(struct libvirt *lv, const struct hv_move *move, struct err *err)
+{
+    _cleanup_(freep) char *protected = start_gate_path(lv->state_dir, "", START_GATE_PROTECTED);
+    if (start_gate_record_departure(lv->state_dir, move->vm, move->uuid, err) < 0)
+        return -(int)err->code;
+    if (file_exists(protected) || start_gate_is_loaded(lv->state_dir))
+        return 0;
+    /* A reload reads all definitions again, so it waits for the last migration of a drain. */
+    pthread_mutex_lock(&lv->lock);
+    bool is_idle = lv->moves == NULL;
+    pthread_mutex_unlock(&lv->lock);
+    gate_probe_forget(lv);
+    int rc = install_optional_gate(lv, is_idle, err);
+    /* Only the second failure of a probe removes a gate that libvirt cannot run. */
+    return rc == -ERR_UNAVAILABLE ? install_optional_gate(lv, false, err) : rc;
+}
+
+void libvirt_guard_departed_name(struct libvirt *lv, const struct hv_move *move)
+{
+    struct err err = {0};
+    if (!can_have_gate(lv))
+        return;
+    pthread_mutex_lock(&gate_lock);
+    if (guard_name(lv, move, &err) < 0)
+        log_warn("the start gate cannot refuse a second VM %s on this host: %s", move->vm, err.msg);
+    pthread_mutex_unlock(&gate_lock);
+}
+
 int libvirt_gate(struct hypervisor *hv, const struct hv_job *job, struct err *err)
 {
     struct libvirt *lv = (struct libvirt *)hv;
-    if (libvirt_is_local(lv) && strstr(lv->uri, "/system") != NULL && lv->state_dir != NULL)
+    if (can_have_gate(lv))
         return update_gate(lv, job, err);
     return job->definition == NULL
                ? 0
