@@ -65,7 +65,7 @@ def measure(program: str, arguments: list[str]) -> tuple[float, Json]:
     result = json.loads(done.stdout)
     if arguments[0] == "check":
         return seconds, {key: result[0]["settling"][key] for key in ("settles", "moves", "standbys", "errors")}
-    return seconds, {key: value for key, value in result.items() if key not in ("policy", "policies", "cpu_seconds")}
+    return seconds, {key: value for key, value in result.items() if key not in ("policy", "policies", "cpu_seconds", "unmet")}
 
 
 def main() -> int:

@@ -25,7 +25,7 @@ static void add_block(struct arena *a, size_t need)
     a->used = 0;
 }
 
-static void *take(struct arena *a, size_t size, size_t align)
+static inline __attribute__((always_inline)) void *take(struct arena *a, size_t size, size_t align)
 {
     size_t start = (a->used + align - 1) & ~(align - 1);
     if (a->blocks == NULL || size > a->blocks->size || start > a->blocks->size - size) {
@@ -108,7 +108,8 @@ static uint32_t hash_bytes(const char *s, size_t len)
         memcpy(&word, s + i, sizeof word);
         h = (h << 7 | h >> 57) + word * golden;
     }
-    memcpy(&tail, s + i, len - i);
+    for (; i < len; i++)
+        tail = tail << 8 | (unsigned char)s[i];
     h = (h << 7 | h >> 57) + tail * golden;
     return (uint32_t)((h ^ h >> 32) * golden >> 32);
 }

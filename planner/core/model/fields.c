@@ -316,19 +316,15 @@ static const struct field *look_up(const struct field *table, const char *key)
     return NULL;
 }
 
-/* Where in `found` the key of a table is remembered. */
-static size_t found_at(const struct field *table, const struct jnode *item)
-{
-    uint64_t bytes = 0;
-    memcpy(&bytes, item->key, MIN(item->key_len, sizeof bytes));
-    bytes = (bytes ^ (uintptr_t)table ^ item->key_len) * 0x9E3779B97F4A7C15U;
-    return (bytes >> 32) % FIELDS_FOUND;
-}
-
 static const struct field *find_field(struct fields_ctx *c, const struct field *table,
                                       const struct jnode *item)
 {
-    size_t at = found_at(table, item);
+    /* The length and three bytes tell the keys of a table apart well enough. */
+    const unsigned char *key = (const unsigned char *)item->key;
+    size_t len = item->key_len;
+    uint64_t hash = key[0] | (uint64_t)key[len / 2] << 8 | (uint64_t)key[len - len / 4] << 16;
+    hash = (hash ^ (uintptr_t)table ^ len << 24) * 0x9E3779B97F4A7C15U;
+    size_t at = (hash >> 32) % FIELDS_FOUND;
     if (c->found[at].table == table && strcmp(c->found[at].field->key, item->key) == 0)
         return c->found[at].field;
     const struct field *f = look_up(table, item->key);

@@ -1,6 +1,5 @@
 #include "planner/core/model/jread.h"
 
-#include <endian.h>
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
@@ -13,6 +12,8 @@
 #include "proto/canon_number.h"
 #include "proto/json_write.h"
 
+#define NODES_AT_ONCE 24 /* about as many as a VM has */
+
 struct frame {
     struct jnode *node; /* NULL: the top object, or a streamed array */
     struct jnode *first, **tail;
@@ -22,7 +23,10 @@ struct frame {
 struct reader {
     const struct jread *conf;
     const char *what;
-    struct arena arena; /* of the piece being read */
+    struct arena arena;  /* of the piece being read */
+    struct jnode *spare; /* [n_spare] unused nodes within the arena */
+    int n_spare;
+    bool may_have_nul; /* JSON can only spell it as \u0000 */
     struct frame stack[JREAD_DEPTH + 3];
     int depth; /* frames in use; 1: in the top object; 2 with streaming: in its array */
     bool streaming;
@@ -58,13 +62,19 @@ static int deliver(struct reader *r, const struct jnode *node)
     }
     r->index++;
     r->n_values = 0;
+    r->n_spare = 0;
     arena_reset(&r->arena);
     return 1;
 }
 
 static struct jnode *new_node(struct reader *r, enum jtype type)
 {
-    struct jnode *v = arena_alloc(&r->arena, sizeof *v);
+    if (r->n_spare == 0) {
+        r->spare = arena_alloc(&r->arena, NODES_AT_ONCE * sizeof *r->spare);
+        r->n_spare = NODES_AT_ONCE;
+    }
+    struct jnode *v = r->spare++;
+    r->n_spare--;
     v->type = type;
     return v;
 }
@@ -153,7 +163,7 @@ static int on_number(void *ctx, const char *s, size_t len)
 static int on_string(void *ctx, const unsigned char *s, size_t len)
 {
     struct reader *r = ctx;
-    if (memchr(s, 0, len) != NULL)
+    if (r->may_have_nul && memchr(s, 0, len) != NULL)
         return fail(r, "a string contains NUL (\\u0000), which is not allowed");
     struct jnode *v = new_node(r, J_STRING);
     v->text = arena_copy(&r->arena, (const char *)s, len);
@@ -203,7 +213,7 @@ static int on_start_array(void *ctx)
 static int on_map_key(void *ctx, const unsigned char *s, size_t len)
 {
     struct reader *r = ctx;
-    if (memchr(s, 0, len) != NULL)
+    if (r->may_have_nul && memchr(s, 0, len) != NULL)
         return fail(r, "a key contains NUL (\\u0000), which is not allowed");
     if (r->depth == 1) {
         free(r->top_key);
@@ -219,36 +229,37 @@ static int on_map_key(void *ctx, const unsigned char *s, size_t len)
 
 DEFINE_TEXT_ORDER(by_key, struct jnode *, ->key)
 
-/* The key's first bytes, big-endian: where they differ, keys differ alike. */
-static uint64_t beginning(const struct jnode *v)
-{
-    uint64_t bytes = 0;
-    memcpy(&bytes, v->key, MIN(v->key_len, sizeof bytes));
-    return be64toh(bytes);
-}
-
 #define SORTED_HERE 40
 
-static void sort_items(struct jnode **items, size_t n)
+/* Sorts the members by their keys. Returns a key that occurs twice, or NULL. Most objects are
+ * nearly sorted already, and most keys differ in their first byte. */
+static const char *sort_members(struct jnode **items, size_t n)
 {
-    uint64_t begin[SORTED_HERE];
     if (n > SORTED_HERE) {
+        size_t sorted = 1;
+        while (sorted < n && strcmp(items[sorted - 1]->key, items[sorted]->key) < 0)
+            sorted++;
+        if (sorted == n)
+            return NULL;
         qsort(items, n, sizeof(struct jnode *), by_key);
-        return;
     }
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 1; i < n; i++) {
         struct jnode *v = items[i];
-        uint64_t b = beginning(v);
         size_t at = i;
-        for (; at > 0 && (begin[at - 1] > b ||
-                          (begin[at - 1] == b && strcmp(items[at - 1]->key, v->key) > 0));
-             at--) {
+        for (; at > 0; at--) {
+            const char *before = items[at - 1]->key;
+            int order = (unsigned char)before[0] - (unsigned char)v->key[0];
+            if (order == 0)
+                order = strcmp(before, v->key);
+            if (order == 0)
+                return v->key;
+            if (order < 0)
+                break;
             items[at] = items[at - 1];
-            begin[at] = begin[at - 1];
         }
         items[at] = v;
-        begin[at] = b;
     }
+    return NULL;
 }
 
 static int close_frame(struct reader *r)
@@ -260,12 +271,9 @@ static int close_frame(struct reader *r)
     size_t i = 0;
     for (struct jnode *c = f->first; c != NULL; c = c->next)
         v->items[i++] = c;
-    if (v->type == J_OBJECT) {
-        sort_items(v->items, v->n);
-        for (i = 1; i < v->n; i++)
-            if (strcmp(v->items[i - 1]->key, v->items[i]->key) == 0)
-                return fail(r, "duplicate key \"%s\"", v->items[i]->key);
-    }
+    const char *duplicate = v->type == J_OBJECT ? sort_members(v->items, v->n) : NULL;
+    if (duplicate != NULL)
+        return fail(r, "duplicate key \"%s\"", duplicate);
     r->depth--;
     r->key = v->key;
     r->key_len = v->key_len;
@@ -387,6 +395,7 @@ int jread_run(const struct jread *conf, const char *what, const char *text, size
         return set_position(what, text, lone,
                             "a string contains a lone surrogate, which is not valid Unicode", err);
     struct reader r = {.conf = conf, .what = what, .err = err};
+    r.may_have_nul = memchr(text, '\\', len) != NULL;
     yajl_handle y = yajl_alloc(&callbacks, NULL, &r);
     if (y == NULL)
         return err_set(err, ERR_NO_MEMORY, "%s: out of memory", what);

@@ -1,18 +1,13 @@
 #include "planner/worker/sandbox/pool.h"
 
+#include <stdalign.h>
+#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/base/util.h"
 
 #define SLAB_BYTES ((size_t)128 << 10)
-
-/* A sanitizer watches malloc's memory only. */
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define POOLED_MAX 0
-#else
-#define POOLED_MAX POOL_MAX
-#endif
 
 struct pool_free {
     struct pool_free *next;
@@ -24,6 +19,12 @@ struct pool_slab {
     char data[];
 };
 
+/* Precedes an allocation that is too large for a slab. */
+struct pool_block {
+    alignas(max_align_t) struct pool_block *next;
+    struct pool_block **link; /* the pointer that leads to this block */
+};
+
 void pool_done(struct pool *p)
 {
     while (p->slabs != NULL) {
@@ -31,41 +32,61 @@ void pool_done(struct pool *p)
         free(p->slabs);
         p->slabs = next;
     }
+    while (p->blocks != NULL) {
+        struct pool_block *next = p->blocks->next;
+        free(p->blocks);
+        p->blocks = next;
+    }
     *p = (struct pool){0};
 }
 
-static bool is_small(size_t size)
+static void link_block(struct pool *p, struct pool_block *block)
 {
-    return size <= POOL_LINE - POOL_FINE;
+    *block = (struct pool_block){.next = p->blocks, .link = &p->blocks};
+    if (block->next != NULL)
+        block->next->link = &block->next;
+    p->blocks = block;
 }
 
-static size_t round_up(size_t size, size_t power_of_two)
+static struct pool_block *unlink_block(void *data)
 {
-    return (size + power_of_two - 1) & ~(power_of_two - 1);
+    struct pool_block *block = (struct pool_block *)data - 1;
+    *block->link = block->next;
+    if (block->next != NULL)
+        block->next->link = block->link;
+    return block;
 }
 
-size_t pool_size(size_t size)
+static void *resize_block(struct pool *p, void *old, size_t size)
 {
-    if (size > POOLED_MAX)
-        return size;
-    return round_up(size, is_small(size) ? POOL_FINE : POOL_LINE);
+    if (size > SIZE_MAX - sizeof(struct pool_block))
+        return NULL;
+    struct pool_block *block = old != NULL ? unlink_block(old) : NULL;
+    struct pool_block *resized = realloc(block, sizeof *block + size);
+    if (resized != NULL) {
+        link_block(p, resized);
+        return resized + 1;
+    }
+    if (block != NULL)
+        link_block(p, block);
+    return NULL;
 }
 
-static size_t class_of(size_t size)
+/* `size` is a result of pool_size(). */
+static inline __attribute__((always_inline)) size_t class_of(size_t size)
 {
-    return is_small(size) ? (size - 1) / POOL_FINE
-                          : POOL_LINE / POOL_FINE - 2 + (size + POOL_LINE - 1) / POOL_LINE;
+    return size < POOL_LINE ? size / POOL_FINE - 1 : POOL_LINE / POOL_FINE - 2 + size / POOL_LINE;
 }
 
 static void *take(struct pool *p, size_t size)
 {
+    size = pool_size(size);
     struct pool_free **list = &p->free[class_of(size)], *found = *list;
     if (found != NULL) {
         *list = found->next;
         return found;
     }
-    bool small = is_small(size);
-    size = pool_size(size);
+    bool small = size < POOL_LINE;
     if ((size_t)(p->end[small] - p->at[small]) < size) {
         struct pool_slab *slab = aligned_alloc(POOL_LINE, SLAB_BYTES);
         if (slab == NULL)
@@ -85,10 +106,10 @@ void pool_free(struct pool *p, void *old, size_t old_size)
     if (old == NULL)
         return;
     if (old_size > POOLED_MAX) {
-        free(old);
+        free(unlink_block(old));
         return;
     }
-    struct pool_free *f = old, **list = &p->free[class_of(old_size)];
+    struct pool_free *f = old, **list = &p->free[class_of(pool_size(old_size))];
     f->next = *list;
     *list = f;
 }
@@ -97,10 +118,10 @@ void *pool_realloc(struct pool *p, void *old, size_t old_size, size_t size)
 {
     bool was = old != NULL && old_size <= POOLED_MAX, is = size <= POOLED_MAX;
     if (!is && !was)
-        return realloc(old, size);
+        return resize_block(p, old, size);
     if (was && is && pool_size(old_size) == pool_size(size))
         return old;
-    void *got = is ? take(p, size) : malloc(size);
+    void *got = is ? take(p, size) : resize_block(p, NULL, size);
     if (got == NULL && old != NULL && size <= old_size)
         return old; /* Lua does not expect that less is not to be had */
     if (got != NULL && old != NULL) {

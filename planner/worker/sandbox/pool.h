@@ -14,14 +14,28 @@
 struct pool {
     struct pool_free *free[POOL_CLASSES];
     struct pool_slab *slabs;
-    char *at[2], *end[2]; /* what is left of the newest slab: of small sizes, of others */
+    struct pool_block *blocks; /* malloc's */
+    char *at[2], *end[2];      /* what is left of the newest slab: of small sizes, of others */
 };
 
 /* Zeros are an empty pool. Everything of it ends with it. */
 void pool_done(struct pool *p);
 
-/* What size bytes take of the memory, at least size; 0 of 0. */
-size_t pool_size(size_t size);
+/* A sanitizer watches malloc's memory only. */
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#define POOLED_MAX 0
+#else
+#define POOLED_MAX POOL_MAX
+#endif
+
+/* What size bytes take of the memory, at least size; 0 of 0. Each allocation asks this twice. */
+static inline __attribute__((always_inline)) size_t pool_size(size_t size)
+{
+    if (size > POOLED_MAX)
+        return size;
+    size_t unit = size <= POOL_LINE - POOL_FINE ? POOL_FINE : POOL_LINE;
+    return (size + unit - 1) & ~(unit - 1);
+}
 
 /* As realloc(), with the size that it had; NULL where there is no memory. */
 void *pool_realloc(struct pool *p, void *old, size_t old_size, size_t size);

@@ -308,10 +308,8 @@ void sandbox_free(struct sandbox *sb)
 {
     if (sb == NULL)
         return;
-    /* Hundreds of MiB of small objects take long to be freed one by one, after the end of the time:
-     * this process ends soon. */
-    if (sb->L != NULL && !(sb->expired && sb->clock != &sb->own_clock))
-        lua_close(sb->L);
+    /* The pool has all of the state's memory, and no object has a finalizer that frees anything
+     * else. lua_close() would only take the time to free the objects one by one. */
     pool_done(&sb->pool);
     free(sb);
 }
