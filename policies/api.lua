@@ -30,7 +30,7 @@
 ---@class skein.Declaration
 ---@field name string a word of at most 63 letters, digits, _ and -
 ---@field api 2|1 use 2
----@field copy_storage? boolean without a trigger: the policy's migrations may copy local disks, unless the setting or VM tag storage.local forbids it
+---@field copy_storage? boolean without a trigger: the policy's migrations may copy local disks, unless the setting storage.local is "stay" or the VM's tag forbids it
 ---@field goal? "relieve"|"balance"|"consolidate"|"drain"|"enforce"|"secure" what the planner optimises (default: balance)
 ---@field class? "safety"|"drain"|"thermal"|"user"|"optimise" the priority of its plans when plans conflict (default: optimise)
 ---@field params? table<string, skein.Param>
@@ -216,6 +216,13 @@ function Context:retire(vms, why, ...) end
 ---@param why? string a format for string.format
 ---@return boolean # whether any of the VMs qualifies
 function Context:start(vms, why, ...) end
+
+---In `plan`, return true once the condition has held in every evaluation for this long. Call it in each evaluation. The timer survives a leader change, and begins again after a gap in the evaluations.
+---@param subject skein.Vm|skein.Host|string each subject has its own timer
+---@param condition boolean? nil means unknown, which neither confirms nor ends the condition
+---@param time seconds|string a duration such as "2h"
+---@return boolean
+function Context:sustained(subject, condition, time) end
 
 ---In `plan`, say when the policy will stop a running VM, or start a VM that it has stopped. `skein why` shows the time, and no optimising policy copies a disk shortly before the stop.
 ---@param vm skein.Vm
@@ -460,7 +467,8 @@ function settled(host, what, high, low, time) end
 ---@field moves_24h integer?
 ---@field hold_until seconds?
 ---@field starting boolean true if the VM is new, shut off or on a failed host, so that `filter` is asked about a start and not about a live migration
----@field idle_for seconds? for how long the running VM has used less than 0.1 cores in every minute; 0 while it is busy
+---@field idle_for seconds? for how long the running VM has used less than 0.1 cores in every minute; 0 while it is busy, and nil if that is unknown
+---@field stopped_at seconds? for a VM that is shut off: the Unix time of its shutdown; nil after a crash, or if Skein has never seen it run
 ---@field stopped_by string? for a VM that is shut off: the policy that shut it down
 ---@field postcopy_allowed boolean?
 local Vm = {}

@@ -215,6 +215,17 @@ static void send_detail(struct node *node, struct step *s)
     size_t members = membership_alive(node->membership);
     if (!news_detail_is_due(&node->news, &detail, node->leader, members, s->now.mono))
         return;
+    _cleanup_(freep) uint32_t *idle_s = xcalloc(own->n_vms + 1, sizeof *idle_s);
+    _cleanup_(freep) protobuf_c_boolean *is_exact = xcalloc(own->n_vms + 1, sizeof *is_exact);
+    for (size_t i = 0; i < own->n_vms; i++) {
+        struct idle_time idle = history_get_idle_time(view_get_history(node->view),
+                                                      own->vms[i]->uuid, moment_world(&s->now));
+        idle_s[i] = (uint32_t)MIN(idle.length / 1000, (msec)UINT32_MAX);
+        is_exact[i] = idle.is_exact;
+    }
+    detail.n_idle_s = detail.n_idle_is_exact = own->n_vms;
+    detail.idle_s = idle_s;
+    detail.idle_is_exact = is_exact;
     detail_parts_send(&node->detail_parts, s, node->leader, &detail);
 }
 

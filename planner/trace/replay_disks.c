@@ -109,12 +109,41 @@ static void write_copies(const struct replay *r, struct fleet_vm *vm)
     vm->written.copies_hour = r->now / HOUR_MS;
 }
 
+/* Returns the local pool that the VM names, or else the one with the most free space, or NULL. */
+static json_t *find_pool(const struct fleet_host *h, const struct fleet_vm *vm)
+{
+    json_t *best = NULL;
+    JSON_EACH (pool, json_object_get(h->doc, "storage")) {
+        if (json_path_is_true(pool, "shared") || !json_is_number(json_at(pool, "free_mib")))
+            continue;
+        if (json_list_contains(json_at(vm->doc, "storage"), text_of(pool, "name")))
+            return pool;
+        if (best == NULL || number_at(pool, "free_mib") > number_at(best, "free_mib"))
+            best = pool;
+    }
+    return best;
+}
+
+static void add_free_space(json_t *pool, int64_t mib)
+{
+    if (pool == NULL)
+        return;
+    int64_t free_mib = MAX(sat_add(number_at(pool, "free_mib"), mib), (int64_t)0);
+    if (number_at(pool, "total_mib") > 0)
+        free_mib = MIN(free_mib, number_at(pool, "total_mib"));
+    json_object_set_new(pool, "free_mib", json_integer(free_mib));
+}
+
 void fleet_copy_disks(struct replay *r, const struct fleet_act *a)
 {
     struct fleet_vm *vm = &r->vms[a->vm];
     struct fleet_host *to = &r->hosts[a->to];
     if (!a->copies_disks || get_file_mib(vm, WHOLE_VM) <= 0)
         return;
+    /* A kept copy counts as free space, because it gives way when space is needed. */
+    if (vm->host >= 0)
+        add_free_space(find_pool(&r->hosts[vm->host], vm), get_file_mib(vm, WHOLE_VM));
+    add_free_space(find_pool(to, vm), -get_file_mib(vm, WHOLE_VM));
     int64_t unchanged_mib = take_copies(r, vm, a->to);
     int64_t mib = MAX(get_file_mib(vm, WHOLE_VM) - unchanged_mib, (int64_t)0);
     for (int file = get_first_file(vm); file < count_files(vm) && vm->host >= 0; file++)

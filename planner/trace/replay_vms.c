@@ -72,6 +72,9 @@ static void set_active(struct replay *r, struct fleet_vm *vm, bool is_active)
 {
     vm->is_active = is_active;
     json_object_del(fleet_edit_vm(vm), "stopped_by");
+    json_object_del(fleet_edit_vm(vm), "stopped_at");
+    if (!is_active)
+        json_put_string(fleet_edit_vm(vm), "stopped_at", TIME_TEXT(r->now));
     json_put_string(fleet_edit_vm(vm), "state", is_active ? "running" : "stopped");
     if (vm->host >= 0)
         r->hosts[vm->host].used_mib += is_active ? vm->used_mib : -vm->used_mib;

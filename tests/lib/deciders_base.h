@@ -91,6 +91,7 @@ struct world {
         const char *failure_cause;
     } faults;
 
+    const char *manifest; /* the answer to a trial of a policy; NULL: an empty one */
     /* What the policies want: a body for this evaluation, or NULL with *ret_nothing. */
     char *(*worker)(struct world *w, const struct evaluation *e, size_t *ret_len,
                     const char **ret_nothing);

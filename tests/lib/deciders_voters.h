@@ -184,6 +184,11 @@ static void evaluated(struct world *w, struct message *m)
         WITH_STEP(w, m->voter, leader_evaluated(me->d, s, me->view, me->st, m->token, &err, &said));
         return;
     }
+    if (m->eval->is_trial) {
+        struct evaluated said = {.outcome = (char *)(w->manifest != NULL ? w->manifest : "{}")};
+        WITH_STEP(w, m->voter, leader_evaluated(me->d, s, me->view, me->st, m->token, &err, &said));
+        return;
+    }
     const char *nothing = NULL;
     size_t len = 0;
     _cleanup_(freep) char *body = w->worker(w, m->eval, &len, &nothing);

@@ -18,7 +18,7 @@ set_tests_properties(lua.longrun PROPERTIES LABELS "lua;slow" TIMEOUT 7200 COST 
 
 # Each script gets the program and this folder.
 foreach(script determinism fitness thermal cli guide waiting guards backtest whatif schedule bounds promised answers
-               survey nights week objectives vm_power wishes modules hooks together tools awake)
+               survey nights week objectives vm_power wishes modules hooks together tools small_fleet awake)
     add_test(NAME lua.${script}
              COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh $<TARGET_FILE:skein>
                      ${CMAKE_SOURCE_DIR})

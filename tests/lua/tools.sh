@@ -20,7 +20,7 @@ record() {
     rm -rf trace && mkdir trace
     jq -c "range($1) as \$i | .taken_at |= (fromdate + 600 * \$i | todate) | $2" fleet.json | split -l 1 -d --additional-suffix=.json - trace/
 }
-backtest() { "$skein" policy backtest p.lua --trace trace --moves -o json >run.json || fail "backtest"; }
+backtest() { "$skein" policy backtest p.lua --trace trace --moves -o json "$@" >run.json || fail "backtest"; }
 omits() { [[ $("$skein" "${@:2}" 2>&1) != *"$1"* ]] || fail "did not expect '$1' from ${*:2}"; }
 on=(--snapshot fleet.json)
 local_disk='{storage: ["local"], local_disk_mib: 20480}'
@@ -70,12 +70,22 @@ omits "is blocked" policy check "${on[@]}" --at 2026-11-24T20:00:00Z --duration 
 
 # ---- an option that a setting overrules
 write 'function P.allow(c, vm, host) return host.name ~= "h1" end' 'copy_storage = true, moves_per_hour = 50'
-fleet ".vms[0] += $local_disk"' | .storage_local = "drain" | .limits.moves_per_hour = 5'
-says "copy_storage has no effect on 1 VM, because storage.local is drain" policy eval "${on[@]}" p.lua
+fleet ".vms[0] += $local_disk"' | .storage_local = "stay" | .limits.moves_per_hour = 5'
+says "copy_storage has no effect on 1 VM, because storage.local is stay" policy eval "${on[@]}" p.lua
 says "moves_per_hour = 50 has no effect" policy eval "${on[@]}" p.lua
 says "(skein vm tag vm1 storage.local=always)" plan make "${on[@]}" --policy p.lua
-fleet ".vms[0] += $local_disk"' | .storage_local = "drain" | .vms[0].tags["storage.local"] = "always"'
+fleet ".vms[0] += $local_disk"' | .storage_local = "stay" | .vms[0].tags["storage.local"] = "always"'
 says "move     vm1: h1 ->" policy eval "${on[@]}" p.lua
+for setting in drain power; do
+    fleet ".vms[0] += $local_disk | .storage_local = \"$setting\""
+    make plan p.lua fleet.json
+    is plan '"\(.body.policy_copies) \(.body.steps[0].actions[0].vm)"' "true vm1"
+done
+fleet ".vms[0] += $local_disk"' | .storage_local = "power" | .vms[0].tags["storage.local"] = "drain"'
+says "change the VM's tag" plan make "${on[@]}" --policy p.lua
+write 'function P.allow(c, vm, host) return host.name ~= "h1" end'
+fleet ".vms[0] += $local_disk"' | .storage_local = "power"'
+says "declare copy_storage = true in the policy" plan make "${on[@]}" --policy p.lua
 
 # ---- time zones
 says "the time zone 'Europe/Berln' is not known" policy check "${on[@]}" --param zone=Europe/Berln office_hours
@@ -110,6 +120,33 @@ says "keeps 8192 MiB for vm2, vm3, which policy p stopped" vm place "${on[@]}" -
 write 'function P.plan(c) c:retire(c:vm("vm2")) end'
 "$skein" policy eval "${on[@]}" -o json p.lua >eval.json
 is eval '.health.releases[].retire' vm2
+
+fleet '.vms[0].cpu_used_cores = 0.01 | .vms[1] += {state: "stopped", stopped_at: "2026-11-24T11:00:00Z"}'
+says "nil 3600" policy eval "${on[@]}" -e 'tostring(c.vms[1].idle_for) .. " " .. c.now - c.stopped_vms[1].stopped_at'
+
+# ---- a condition that has lasted, the time of a stop, and notes
+write 'function P.plan(c)
+    for _, vm in ipairs(c.vms) do
+        if c:sustained(vm, vm.cpu.used < 0.5, "1h") then c:stop(vm) end
+        if c:sustained(vm, vm.cpu.used >= 0.5, "1h") then c:note(vm.name, "busy") end
+    end
+    c:start(c.stopped_vms:where(function(vm) return c.now - vm.stopped_at >= 1800 end))
+end'
+fleet .
+record 18 'if $i != 3 then .vms[1].cpu_used_cores = 0.3 else . end'
+backtest --notes
+is run '[.power_changes[] | "\(.type) \(.vm) \(.at[11:15])"] | join(",")' "shutdown vm2 13:4,start vm2 14:1"
+is run '[.notes[] | "\(.key) \(.value) \(.at[11:16])"] | join(",")' "vm1 busy 13:00,vm3 busy 13:00"
+says "13:00:00Z  vm1 = busy  (p)" policy backtest p.lua --trace trace --notes
+write 'function P.plan(c) print(c:sustained("it", c.external.hot and c.external.hot > 0, "1h")) end'
+timer() { fleet ".decision_state.memory[\"*\"][\"(sustained)\"][\"it 2 3600\"] = (.taken_at | fromdate | [. - 9000, . - $1]) | .external = $2"; }
+timer 600 '{hot: 1}'
+says true policy eval "${on[@]}" p.lua
+timer 7200 '{hot: 1}' # nothing is known about the last two hours
+says false policy eval "${on[@]}" p.lua
+timer 600 '{}'
+"$skein" policy eval "${on[@]}" -o json p.lua >eval.json
+is eval '.health.memory["(sustained)"][] | .[1] - .[0]' 8400
 
 # ---- the disks of a VM that is about to stop are not copied
 write 'function P.allow(c, vm, host) return host.name ~= "h1" end' 'copy_storage = true'

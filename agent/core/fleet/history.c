@@ -24,6 +24,7 @@ struct track {
     char *key; /* owned */
     msec heard;
     msec idle_since;       /* of a VM: the end of its last busy minute; 0: it has no measurement */
+    bool is_idle_exact;    /* see struct idle_time */
     struct series *series; /* [n_series of its table]; owned */
     int32_t *ring;         /* of all of them; owned */
 };
@@ -235,14 +236,16 @@ void history_vm(struct history *h, const char *uuid, int64_t used_millicores, ms
     struct track *track = track_get(&h->vms, uuid, reach_minute(h, wall));
     struct table *t = &h->vms;
     int64_t last = minute_of(track->heard);
-    bool is_continued =
-        track->idle_since != 0 && wall - track->heard < (t->size - 1) * HISTORY_EVERY;
+    bool has_gap = wall - track->heard >= (t->size - 1) * HISTORY_EVERY;
     add(t, track, 0, true, used_millicores, wall);
-    if (!is_continued)
+    if (has_gap || track->idle_since == 0) {
         track->idle_since = wall;
-    else if (last < minute_of(wall) &&
-             track->series->means[last % t->size] >= MODEL_IDLE_MILLICORES)
+        track->is_idle_exact = !has_gap;
+    } else if (last < minute_of(wall) &&
+               track->series->means[last % t->size] >= MODEL_IDLE_MILLICORES) {
         track->idle_since = minute_of(wall) * HISTORY_EVERY;
+        track->is_idle_exact = true;
+    }
 }
 
 static struct track *find_track(const struct table *t, const char *key)
@@ -258,10 +261,38 @@ void history_note_stopped_vm(struct history *h, const char *uuid)
         track->idle_since = 0;
 }
 
+struct idle_time history_get_idle_time(const struct history *h, const char *uuid, msec wall)
+{
+    const struct track *track = find_track(&h->vms, uuid);
+    if (track == NULL || track->idle_since == 0)
+        return (struct idle_time){0};
+    /* Nothing is known about the time since the last measurement. */
+    msec length = MIN(track->heard, wall) - track->idle_since;
+    return (struct idle_time){MAX(length, (msec)0), track->is_idle_exact};
+}
+
+void history_merge_idle_time(struct history *h, const char *uuid, struct idle_time reported,
+                             msec wall)
+{
+    struct track *track = find_track(&h->vms, uuid);
+    msec since = MAX(wall - reported.length, (msec)1);
+    if (track == NULL)
+        return;
+    /* The host has seen every measurement, but the leader may have watched the VM for longer. */
+    if (reported.is_exact || since < track->idle_since) {
+        track->idle_since = since;
+        track->is_idle_exact = reported.is_exact;
+    }
+}
+
 msec history_get_idle_since(const struct history *h, const char *uuid)
 {
     const struct track *track = find_track(&h->vms, uuid);
-    return track != NULL && track->idle_since != 0 ? track->idle_since : QUANTITY_UNKNOWN;
+    if (track == NULL || track->idle_since == 0)
+        return QUANTITY_UNKNOWN;
+    if (!track->is_idle_exact && track->heard - track->idle_since < h->vms.size * HISTORY_EVERY)
+        return QUANTITY_UNKNOWN;
+    return track->idle_since;
 }
 
 size_t history_read_host(struct history *h, const char *host, const char *name, msec wall,
@@ -285,6 +316,7 @@ static void copy_track(struct table *to, const struct table *from, const char *k
     struct track *copy = track_get(to, key, 0);
     copy->heard = source->heard;
     copy->idle_since = source->idle_since;
+    copy->is_idle_exact = source->is_idle_exact;
     memcpy(copy->ring, source->ring, to->n_series * (size_t)to->size * sizeof *copy->ring);
     for (size_t i = 0; i < to->n_series; i++) {
         copy->series[i] = source->series[i];

@@ -28,8 +28,20 @@ void history_host(struct history *h, const Skein__HostSummary *summary, msec wal
 void history_vm(struct history *h, const char *uuid, int64_t used_millicores, msec wall);
 void history_note_stopped_vm(struct history *h, const char *uuid);
 
-/* Returns since when no minute of the VM has been busy (MODEL_IDLE_MILLICORES), however long ago
- * that is, or QUANTITY_UNKNOWN. */
+/* For how long no minute of a VM has been busy (MODEL_IDLE_MILLICORES). The VM's host and the
+ * leader both keep this, so it survives a leader change, a migration or a restart of one agent. */
+struct idle_time {
+    msec length;
+    bool is_exact; /* it began with a busy minute or a start, and not with the first measurement */
+};
+
+struct idle_time history_get_idle_time(const struct history *h, const char *uuid, msec wall);
+/* Takes what the VM's host has reported. Call it after history_vm(). */
+void history_merge_idle_time(struct history *h, const char *uuid, struct idle_time reported,
+                             msec wall);
+
+/* Returns since when the VM has been idle at least. That is QUANTITY_UNKNOWN while a short and
+ * inexact time would suggest that the VM has just been busy. */
 msec history_get_idle_since(const struct history *h, const char *uuid);
 
 /* Returns the number of means in one series of a host. An unknown mean is INT32_MIN. */

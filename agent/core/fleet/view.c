@@ -400,6 +400,30 @@ static void take_vms(struct view *view, struct entry *e, const Skein__HostDetail
     list_incoming_vms(&e->host);
 }
 
+static void add_vms_to_history(struct view *view, const Skein__HostDetail *detail, msec wall)
+{
+    bool has_idle_times =
+        detail->n_idle_s == detail->n_vms && detail->n_idle_is_exact == detail->n_vms;
+    for (size_t i = 0; i < detail->n_vms; i++) {
+        const Skein__VmDetail *vm = detail->vms[i];
+        if (vm->uuid == NULL)
+            continue;
+        if (vm->state == SKEIN__VM_STATE__VM_STOPPED) {
+            /* This may be only a definition of a VM that runs on another host. */
+            const Skein__VmDetail *copy = view_vm(view, vm->uuid, NULL);
+            if (copy == NULL || copy->state == SKEIN__VM_STATE__VM_STOPPED)
+                history_note_stopped_vm(view->history, vm->uuid);
+        }
+        if (!is_running(vm) || !vm->has_cpu_used_millicores)
+            continue;
+        history_vm(view->history, vm->uuid, vm->cpu_used_millicores, wall);
+        if (has_idle_times)
+            history_merge_idle_time(
+                view->history, vm->uuid,
+                (struct idle_time){(msec)detail->idle_s[i] * 1000, detail->idle_is_exact[i]}, wall);
+    }
+}
+
 void view_detail(struct view *view, const Skein__HostDetail *detail, struct moment now, bool own)
 {
     const Skein__HostSummary *summary = detail->summary;
@@ -416,13 +440,7 @@ void view_detail(struct view *view, const Skein__HostDetail *detail, struct mome
     if (detail->capability != NULL)
         capability_take(e, detail->capability, now);
     take_vms(view, e, detail, now);
-    for (size_t i = 0; i < e->host.n_vms; i++) {
-        const Skein__VmDetail *vm = e->host.vms[i];
-        if (!is_running(vm))
-            history_note_stopped_vm(view->history, vm->uuid);
-        else if (vm->has_cpu_used_millicores)
-            history_vm(view->history, vm->uuid, vm->cpu_used_millicores, moment_world(&now));
-    }
+    add_vms_to_history(view, detail, moment_world(&now));
 }
 
 void view_peer(struct view *view, const char *host, bool up, struct moment now)

@@ -220,6 +220,10 @@ void desired_follow_state(Skein__VmRecord *vm, Skein__RecordState before,
 {
     if (!now.keeps_desired)
         return;
+    if (vm->state != before) {
+        vm->has_stopped_ms = vm->state == HA_RECORD(STOPPED) && report != NULL;
+        vm->stopped_ms = vm->has_stopped_ms ? (uint64_t)now.at : 0;
+    }
     if (vm->state == before)
         notice_failed_start(vm, now);
     else if (vm->state == HA_RECORD(RUNNING))

@@ -276,8 +276,8 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
     case STATE_RESERVATIONS:
     case STATE_HOSTS:
     case STATE_STOPPED_VMS:
-    case STATE_POLICY_HOOKS:
     case STATE_NIGHT:
+    case STATE_POLICY_FACTS:
     case STATE_FENCE:  /* fence_applied() records it */
     case STATE_TOLD:   /* the log of whoever sent it says so */
     case STATE_MANUAL: /* the destination has audited it */

@@ -346,6 +346,19 @@ static void add_idle_times(struct fleet_model *fleet, const struct view *view)
     }
 }
 
+/* A VM that has crashed, or that was never seen running, has no stop time. */
+static void add_stop_times(struct fleet_model *fleet, const struct state *state,
+                           const struct moment *now)
+{
+    FOR_EACH_FLEET_VM (vm, fleet) {
+        if (vm->state != VM_STOPPED || vm->uuid == NULL)
+            continue;
+        const Skein__VmRecord *record = ha_vm(state_ha(state), vm->uuid);
+        if (record != NULL && record->stopped_ms != 0)
+            vm->stopped_at = reported_time(in_world(now, record->stopped_ms));
+    }
+}
+
 struct fleet_model *fleet_build(const struct view *view, const struct state *state,
                                 const struct step *s, uint64_t seed)
 {
@@ -357,8 +370,10 @@ struct fleet_model *fleet_build(const struct view *view, const struct state *sta
     add_terms(fleet, view, state, s);
     learn_put(state, &s->now, fleet);
     connectivity_put_silent_guests(fleet, view, s->now.wall);
-    if (state != NULL)
+    if (state != NULL) {
         add_failed_arrivals(fleet, state, s->now.wall);
+        add_stop_times(fleet, state, &s->now);
+    }
     external_put(fleet, s->conf->external, s->now.mono);
     fleet_add_files(fleet, view);
     fleet_add_kept_copies(fleet, view, state, s);

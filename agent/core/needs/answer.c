@@ -7,6 +7,7 @@
 #include "agent/core/needs/drains.h"
 #include "agent/core/needs/needs.h"
 #include "agent/core/needs/stopped_vms.h"
+#include "agent/core/planning/policy_memory.h"
 #include "planner/core/plan/empty_plan.h"
 #include "proto/json_read.h"
 
@@ -378,8 +379,7 @@ static void remember_answer(struct evaluator *e, const struct evaluated *answer,
     e->moves = moves_of(body);
     e->cooldown = answer->cooldown;
     _cleanup_json_ json_t *health = json_loads(or_empty(answer->health), 0, NULL);
-    json_decref(e->memory);
-    e->memory = json_incref(json_object_get(health, "memory"));
+    policy_memory_take(e, json_object_get(health, "memory"));
     memcpy(e->heard, e->q.snapshot_digest, sizeof e->heard);
 }
 

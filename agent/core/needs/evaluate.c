@@ -26,6 +26,7 @@ void needs_evaluators_reset(struct needs *needs, struct step *s)
         e->blocked_since = 0;
         e->digest[0] = e->broken[0] = e->heard[0] = '\0';
         e->proven = false;
+        free(TAKE_PTR(e->memory)); /* another leader may have stored a newer one */
     }
     reset(&needs->requests.q, s);
 }
@@ -125,7 +126,7 @@ static void take_version(struct needs *needs, struct step *s, struct evaluator *
         strcmp(digest, e->digest) == 0)
         return;
     memcpy(e->digest, digest, sizeof e->digest);
-    json_decref(TAKE_PTR(e->memory));
+    free(TAKE_PTR(e->memory));
     e->q.failures = e->disagreed = 0;
     e->guard_error.code = ERR_OK;
     e->omitted_until = 0;

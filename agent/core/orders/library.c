@@ -337,6 +337,27 @@ int library_record_hooks(struct library *l, const Skein__PolicyHooks *record, st
     return 0;
 }
 
+int library_record_memory(struct library *l, const Skein__PolicyMemory *record, struct err *err)
+{
+    if (record->name == NULL || record->digest == NULL)
+        return err_set(err, ERR_INVALID, "policy memory: a field is missing");
+    if (strlen(or_empty(record->memory)) > POLICY_MEMORY_MAX)
+        return err_set(err, ERR_LIMIT, "policy %s: its memory is too large", record->name);
+    Skein__PolicyRecord *r = find(l, record->name);
+    if (!library_is_on(l, record->name) || !is_version(r->active, record->digest))
+        return err_set(err, ERR_STALE, "policy %s: version %.12s is no longer active", record->name,
+                       record->digest);
+    replace_copy(&r->active->memory, record->memory);
+    return 0;
+}
+
+/* A version that does not run misses events, so its memory would be wrong when it runs again. */
+static void forget_memory(Skein__PolicyVersion *v)
+{
+    if (v != NULL)
+        free(TAKE_PTR(v->memory));
+}
+
 struct policy_traits library_get_traits(const Skein__PolicyVersion *v)
 {
     if (v->n_hooks == 0)
@@ -389,6 +410,7 @@ static int apply_promote(struct library *l, const struct library_command *c,
         r = need(l, c->policy);
     }
     sign_version(v, vote);
+    forget_memory(r->active);
     if (r->active != NULL)
         set_version(&r->previous, TAKE_PTR(r->active));
     r->active = v;
@@ -411,6 +433,7 @@ static int apply_revert(struct library *l, const struct library_command *c, cons
         set_version(&r->shadow, NULL);
         return 0;
     }
+    forget_memory(r->active);
     if (r->previous == NULL)
         set_version(&r->retired, TAKE_PTR(r->active));
     set_version(&r->active, TAKE_PTR(r->previous));
@@ -485,6 +508,8 @@ static int apply_switch(struct library *l, const struct library_command *c, cons
     if (changes_version(find(l, c->policy), c))
         place_version(l, c, vote);
     Skein__PolicyRecord *r = find(l, c->policy);
+    if (!on)
+        forget_memory(r->active);
     free(r->switched_to);
     r->switched_to = on ? NULL : xstrdup(c->to);
     set_vote(&r->switched, on ? NULL : vote);

@@ -78,6 +78,9 @@ unsigned library_generation(const struct library *l);
 int library_put(struct library *l, const Skein__PolicyPut *put, msec at, struct err *err);
 /* Records the hooks of the active or the previous version that has this digest. */
 int library_record_hooks(struct library *l, const Skein__PolicyHooks *record, struct err *err);
+/* Stores c.memory with the active version. It lasts until that version is replaced or switched off,
+ * and does not change the generation. */
+int library_record_memory(struct library *l, const Skein__PolicyMemory *record, struct err *err);
 /* Searches the source if the version's hooks have not been recorded. */
 struct policy_traits library_get_traits(const Skein__PolicyVersion *v);
 int library_apply(struct library *l, const struct library_command *c,

@@ -34,6 +34,11 @@ enum storage_local storage_get_local_disk_rule(const struct settings *settings,
     return storage_parse_local_disk_rule(storage_get_vm_setting(settings, vm, STORAGE_LOCAL_KEY));
 }
 
+bool storage_vm_has_local_disk_tag(const struct settings *settings, const Skein__VmDetail *vm)
+{
+    return tag_of(settings, vm, STORAGE_LOCAL_KEY) != NULL;
+}
+
 bool storage_keeps_copies(const struct settings *settings, const Skein__VmDetail *vm)
 {
     return storage_keep_copies_setting_is_on(

@@ -14,6 +14,7 @@ const char *storage_get_vm_setting(const struct settings *settings, const Skein_
 
 enum storage_local storage_get_local_disk_rule(const struct settings *settings,
                                                const Skein__VmDetail *vm);
+bool storage_vm_has_local_disk_tag(const struct settings *settings, const Skein__VmDetail *vm);
 
 /* Returns true if hosts keep copies of the VM's disks, and move the VM by difference. */
 bool storage_keeps_copies(const struct settings *settings, const Skein__VmDetail *vm);

@@ -21,9 +21,11 @@ int storage_check_settings_allow_migration(const struct step *s, const struct ad
         return 0;
     bool is_start_plan = work_kind_of(body) == WORK_START;
     bool starts_vm = move->how.mode == MIGRATE_OFFLINE && (is_start_plan || body->vm_power);
+    bool has_tag = storage_vm_has_local_disk_tag(s->conf->settings, vm);
     const struct storage_job job = {.class = body->class,
                                     .is_urgent = body->urgent,
                                     .asks_to_copy = !is_start_plan,
+                                    .policy_copies = body->policy_copies && !has_tag,
                                     .starts_vm = starts_vm,
                                     .saves_power = body->saves_power};
     enum storage_local rule = storage_get_local_disk_rule(s->conf->settings, vm);

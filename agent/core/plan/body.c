@@ -358,6 +358,7 @@ static int read_body(const json_t *json, struct plan_body *b, struct err *err)
     b->emergency = json_path_is_true(json, "emergency") && text_is(b->class, "thermal");
     b->is_cut_to_size = json_object_get(json, "operation") != NULL &&
                         !json_path_is_true(json, "operation.by_approval_rules");
+    b->policy_copies = json_is_true(json_object_get(json, "policy_copies"));
     b->saves_power = json_is_true(json_object_get(json, "saves_power"));
     b->resumes = json_path_is_true(json, "resumes") && work_kind_of_class(b->class) == WORK_START;
     b->vm_power = json_is_true(json_object_get(json, "vm_power"));

@@ -81,6 +81,7 @@ struct plan_body {
     bool is_cut_to_size;  /* its drain is too large for one plan */
     bool vm_power;        /* its policy shuts VMs down or starts them */
     bool resumes;         /* it only starts VMs where they have failed; only in the class "start" */
+    bool policy_copies;   /* it copies disks for a policy with the option copy_storage */
     bool saves_power;     /* it copies disks for a policy that consolidates (storage_rule.h) */
     msec patience;        /* how long the policy waits for them; 0: as long as for any plan */
     bool has_wake, has_standby;

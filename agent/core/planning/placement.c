@@ -84,7 +84,7 @@ struct fleet_model *planning_placement_fleet(const struct planning *planning, co
 {
     struct fleet_model *fleet = fleet_build(view, state, s, 0);
     json_object_del(fleet->terms, "guards"); /* all active policies are consulted anyway */
-    planning_add_policy_memory(planning, fleet->terms);
+    planning_add_policy_memory(planning, state, fleet->terms);
     planning_drop_back_off(fleet->terms);
     fleet_add_alerts(fleet, state, NULL, &s->now);
     planning_mark_unknown_hosts(s, view, NULL, fleet);

@@ -50,6 +50,12 @@ struct drain_trial {
     bool has_drain_class, empties_draining_hosts;
 };
 
+/* The worker's check of a newly activated version, which shows its hooks (policy_hooks.h). */
+struct hooks_trial {
+    char digest[HASH_HEX_SIZE]; /* of the policy version */
+    uint64_t token;             /* awaited; 0: none */
+};
+
 /* One version of a policy. */
 struct evaluator {
     struct question q;
@@ -68,8 +74,10 @@ struct evaluator {
     json_t *moves;             /* ... and the answer: [{"vm", "uuid", "from", "to", "reason"}], or
                                 * NULL; owned */
     msec cooldown;             /* the cooldown that this policy version declares */
-    json_t *memory;            /* c.memory after this version's last evaluation; owned, or NULL */
-    msec hooks_compared_at;    /* q.at of the last answer that policy_hooks.h has read */
+    char *memory;              /* see policy_memory.h; owned; NULL until this version answers */
+    bool is_memory_stored;     /* the voters have `memory` */
+    struct hooks_trial hooks_trial;
+    msec hooks_compared_at; /* q.at of the last answer that policy_hooks.h has read */
     struct shadow shadow;
     struct drain_trial trial;
     bool implicit;        /* the drains' policy, where the configuration does not name it: it ... */
@@ -166,7 +174,8 @@ const char *planning_get_source(const struct planning *planning, const struct ev
                                 const struct state *state, size_t *ret_len,
                                 char ret_digest[HASH_HEX_SIZE]);
 /* Adds each policy's c.memory to the snapshot's decision_state. */
-void planning_add_policy_memory(const struct planning *planning, json_t *snapshot);
+void planning_add_policy_memory(const struct planning *planning, const struct state *state,
+                                json_t *snapshot);
 /* The snapshot's guards are the active versions: of a broken one, the version that runs instead. */
 void planning_add_guards(const struct planning *planning, const struct state *state,
                          json_t *snapshot);

@@ -6,6 +6,7 @@
 #include "agent/core/planning/missed_night.h"
 #include "agent/core/planning/planning.h"
 #include "agent/core/planning/policy_hooks.h"
+#include "agent/core/planning/policy_memory.h"
 #include "proto/json_read.h"
 
 #define BROKEN_AFTER 3          /* failures in a row of a version that never answered */
@@ -20,7 +21,7 @@ static void evaluator_done(struct evaluator *e)
     question_done(&e->q);
     free(e->policy);
     json_decref(e->moves);
-    json_decref(e->memory);
+    free(e->memory);
     json_decref(e->shadow.recorded);
 }
 
@@ -164,6 +165,7 @@ void planning_update_policies(struct planning *planning, struct step *s, const s
         if (s->now.mono >= planning->evaluators[i].omitted_until)
             planning->evaluators[i].omitted_until = 0;
     policy_hooks_record(planning, s, state);
+    policy_memory_store(planning, s, state);
     planning_choose_drain_policy(planning, s, state);
     missed_night_tick(planning, s, state);
 }
@@ -200,17 +202,6 @@ const char *planning_get_source(const struct planning *planning, const struct ev
     return p->source;
 }
 
-/* A shadow version has its own memory, because the key is the version's digest. */
-void planning_add_policy_memory(const struct planning *planning, json_t *snapshot)
-{
-    _cleanup_json_ json_t *all = json_object();
-    for (size_t i = 0; i < planning->n_evaluators; i++)
-        if (planning->evaluators[i].memory != NULL && planning->evaluators[i].digest[0] != '\0')
-            json_object_set(all, planning->evaluators[i].digest, planning->evaluators[i].memory);
-    if (json_object_size(all) > 0)
-        json_object_set(json_object_get(snapshot, "decision_state"), "memory", all);
-}
-
 void planning_add_guards(const struct planning *planning, const struct state *state,
                          json_t *snapshot)
 {
@@ -230,7 +221,7 @@ void planning_add_guards(const struct planning *planning, const struct state *st
         if (e != NULL && ((e->q.failures > 0 && e->is_stuck) || e->omitted_until != 0))
             json_object_set_new(guard, "failure", json_string("over the time limit"));
     }
-    planning_add_policy_memory(planning, snapshot);
+    planning_add_policy_memory(planning, state, snapshot);
 }
 
 /* The worker begins such a message with the policy's file, whose extension is optional. */
@@ -249,7 +240,7 @@ static bool evaluates_policy(const struct planning *planning, uint64_t token, co
 {
     for (size_t i = 0; i < planning->n_evaluators; i++) {
         const struct evaluator *e = &planning->evaluators[i];
-        if (e->q.token == token || e->trial.token == token)
+        if (e->q.token == token || e->trial.token == token || e->hooks_trial.token == token)
             return text_is(e->policy, policy);
     }
     return false;

@@ -31,14 +31,14 @@ static bool is_recorded(const Skein__PolicyVersion *v, const Skein__PolicyHooks 
     return true;
 }
 
-static void compare_version(struct planning *planning, struct step *s, const struct evaluator *e,
-                            const Skein__PolicyVersion *v)
+/* `declared` has the members "digest", "hooks" and "guards" of a manifest. */
+static void propose_hooks(struct planning *planning, struct step *s, const struct state *state,
+                          const struct evaluator *e, const json_t *declared)
 {
     char *hooks[HOOKS_MAX], key[LEADER_KEY_SIZE];
-    _cleanup_json_ json_t *health = json_loads(e->q.health, 0, NULL);
-    const json_t *declared = json_at(health, "declared");
+    const Skein__PolicyVersion *v = policy_hooks_find_version(planning, e, state);
     /* The answer may be that of the version before. */
-    if (!json_path_equals(declared, "digest", v->digest))
+    if (v == NULL || !json_path_equals(declared, "digest", v->digest))
         return;
     Skein__PolicyHooks record = SKEIN__POLICY_HOOKS__INIT;
     record.name = e->policy;
@@ -55,17 +55,52 @@ static void compare_version(struct planning *planning, struct step *s, const str
         term_propose(planning->term, s, key, LEADER_ENTRY(POLICY_HOOKS, policy_hooks, &record));
 }
 
+static void take_manifest(void *owner, const struct job_reply *reply)
+{
+    struct planning *planning = owner;
+    struct evaluator *e = FIND_BY_VALUE(planning->evaluators, planning->n_evaluators,
+                                        hooks_trial.token, reply->token);
+    if (e == NULL || task_was_lost(reply->err)) /* try_version() repeats a lost trial */
+        return;
+    _cleanup_json_ json_t *manifest = job_reply_parse_outcome(reply);
+    e->hooks_trial.token = 0;
+    propose_hooks(planning, reply->s, reply->state, e, manifest);
+}
+
+/* The first evaluation may be far off, for example while the policies are paused. */
+static void try_version(struct planning *planning, struct step *s, const struct state *state,
+                        struct evaluator *e)
+{
+    struct hooks_trial *trial = &e->hooks_trial;
+    const Skein__PolicyVersion *v = policy_hooks_find_version(planning, e, state);
+    if (v == NULL || v->n_hooks > 0)
+        return;
+    bool is_lost = trial->token != 0 && !jobs_is_open(&planning->term->jobs, trial->token);
+    if (text_is(v->digest, trial->digest) && !is_lost)
+        return;
+    snprintf(trial->digest, sizeof trial->digest, "%s", v->digest);
+    struct evaluation *question = xcalloc(1, sizeof *question);
+    *question = (struct evaluation){.policy = xstrdup(e->policy),
+                                    .source = xmemdup(v->source.data, v->source.len),
+                                    .source_len = v->source.len,
+                                    .class = "optimise",
+                                    .is_trial = true};
+    trial->token = jobs_ask_worker(&planning->term->jobs, s, question, LEADER_EVALUATION_MS,
+                                   (struct job_recipient){take_manifest, planning});
+}
+
 void policy_hooks_record(struct planning *planning, struct step *s, const struct state *state)
 {
     if (state_cluster_version(state) < CLUSTER_VERSION_0_8)
         return;
     for (size_t i = 0; i < planning->n_evaluators; i++) {
         struct evaluator *e = &planning->evaluators[i];
+        try_version(planning, s, state, e);
+        /* Each answer repeats the hooks, which corrects a trial that has failed. */
         if (e->q.health == NULL || e->q.at == e->hooks_compared_at)
             continue;
         e->hooks_compared_at = e->q.at;
-        const Skein__PolicyVersion *v = policy_hooks_find_version(planning, e, state);
-        if (v != NULL)
-            compare_version(planning, s, e, v);
+        _cleanup_json_ json_t *health = json_loads(e->q.health, 0, NULL);
+        propose_hooks(planning, s, state, e, json_at(health, "declared"));
     }
 }

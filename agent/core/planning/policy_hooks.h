@@ -5,7 +5,7 @@
 
 #include "agent/core/planning/planning.h"
 
-/* Proposes a record for each version whose last answer differs from what is recorded. */
+/* Has the worker load each newly activated version, and proposes a record of its hooks. */
 void policy_hooks_record(struct planning *planning, struct step *s, const struct state *state);
 
 /* Returns the stored version that the evaluator runs, or NULL. */

@@ -237,8 +237,16 @@ static int apply_policy_hooks(struct state *st, const Skein__PolicyHooks *record
 {
     if (state_require_cluster_version(st, CLUSTER_VERSION_0_8, "a record of hooks", err) < 0)
         return -(int)err->code;
-    st->last.kind = STATE_POLICY_HOOKS;
+    st->last.kind = STATE_POLICY_FACTS;
     return library_record_hooks(st->library, record, err);
+}
+
+static int apply_policy_memory(struct state *st, const Skein__PolicyMemory *record, struct err *err)
+{
+    if (state_require_cluster_version(st, CLUSTER_VERSION_0_8, "a policy's memory", err) < 0)
+        return -(int)err->code;
+    st->last.kind = STATE_POLICY_FACTS;
+    return library_record_memory(st->library, record, err);
 }
 
 static int apply_policy(struct state *st, const Skein__PolicyPut *put, struct err *err)
@@ -320,6 +328,8 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
         return apply_policy_hooks(st, entry->policy_hooks, err);
     case SKEIN__ENTRY__KIND_NIGHT:
         return state_apply_night(st, entry->night, err);
+    case SKEIN__ENTRY__KIND_POLICY_MEMORY:
+        return apply_policy_memory(st, entry->policy_memory, err);
     case SKEIN__ENTRY__KIND_RELEASES:
         return state_apply_releases(st, entry->releases, err);
     case SKEIN__ENTRY__KIND__NOT_SET:

@@ -69,8 +69,8 @@ enum state_change_kind {
     STATE_RESERVATIONS, /* placement reservations were added or have ended */
     STATE_HOSTS,        /* host records have changed */
     STATE_STOPPED_VMS,  /* the leader has released VMs */
-    STATE_POLICY_HOOKS, /* the hooks of a policy version were recorded */
     STATE_NIGHT,        /* the leader has recorded a night without standby */
+    STATE_POLICY_FACTS, /* the hooks or the memory of a policy version were recorded */
     STATE_CLUSTER, /* a cluster command; sets `stage` (audit event or NULL), `about`, `reason` */
     STATE_VERSION, /* about: the cluster version; repeated: it has not risen */
     STATE_REFUSED,

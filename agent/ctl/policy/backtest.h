@@ -17,7 +17,7 @@ struct backtest_options {
     const char *snapshot; /* for a CSV file; NULL: the running cluster */
     struct csv_options table;
     bool csv;
-    bool planetlab, cloudsim, memory_counts, json, list_moves, has_seed;
+    bool planetlab, cloudsim, memory_counts, json, list_moves, list_notes, has_seed;
     uint64_t seed;
     json_t *params; /* {NAME or POLICY.NAME: value}; owned */
     const char *typed_params[CLI_MANY_MAX + 1];
@@ -36,6 +36,7 @@ struct backtest_policy {
     json_t *last_body, *last_hints;                   /* of its last evaluation; owned, or NULL */
     /* {subject: {"text", "from", "samples"}} of the wishes that it has had in vain; owned */
     json_t *unmet;
+    json_t *last_notes; /* {key: value} of c:note; owned, or NULL */
 };
 
 /* Begins as {.o = ...}. */
@@ -45,6 +46,7 @@ struct backtest {
     struct backtest_policy *policies; /* the most urgent class first */
     int n_policies;
     json_t *plans;  /* borrowed; receives the body of each plan that begins, unless it is NULL */
+    json_t *notes;  /* borrowed; receives each note that is new or has changed, unless it is NULL */
     json_t *import; /* borrowed; the report of import_finish(), or NULL */
     bool assumes_installation;
     json_t *effects; /* borrowed; collects {policy: {what it has done: true}}, unless it is NULL */

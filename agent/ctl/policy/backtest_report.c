@@ -91,6 +91,19 @@ static json_t *policies_json(const struct backtest *b, const struct replay *r)
     return list;
 }
 
+static json_t *list_unmet_wishes(const struct backtest *b)
+{
+    json_t *list = json_array();
+    for (const struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++) {
+        JSON_EACH_MEMBER (subject, wish, p->unmet) {
+            json_t *item = json_pack("{s:s}", "policy", p->name);
+            json_object_update(item, wish);
+            json_array_append_new(list, item);
+        }
+    }
+    return list;
+}
+
 static json_t *figures(const struct replay *r)
 {
     const struct replay_totals *s = replay_totals(r);
@@ -287,6 +300,18 @@ static void print_actions(const struct replay *r, const json_t *results)
     }
 }
 
+static void print_notes(const json_t *notes)
+{
+    if (json_array_size(notes) > 0)
+        putchar('\n');
+    JSON_EACH (note, notes) {
+        _cleanup_(freep) char *number =
+            json_dumps(json_at(note, "value"), JSON_ENCODE_ANY | JSON_REAL_PRECISION(6));
+        printf("%s  %s = %s  (%s)\n", text_at(note, "at"), text_of(note, "key"),
+               text_or(note, "value", or_empty(number)), text_of(note, "policy"));
+    }
+}
+
 static void print_ratios(const json_t *with, const json_t *other)
 {
     static const char *const what[][2] = {
@@ -381,6 +406,9 @@ int backtest_report(const struct backtest *b, const struct trace *t, const struc
         rc = add_lr_mmt(t, r, results, err);
     if (rc < 0)
         return rc;
+    json_object_set_new(results, "unmet", list_unmet_wishes(b));
+    if (b->notes != NULL)
+        json_object_set(results, "notes", b->notes);
     if (o->list_moves) {
         json_object_set_new(results, "moves", moves_json(r));
         json_object_set_new(results, "power_changes", power_changes_json(r));
@@ -402,5 +430,10 @@ int backtest_report(const struct backtest *b, const struct trace *t, const struc
     text_tidy_json(&results);
     print_text(t, results);
     print_actions(r, results);
+    print_notes(json_at(results, "notes"));
+    JSON_EACH (wish, json_at(results, "unmet"))
+        fprintf(stderr, "warning: policy %s is blocked: %s (in %d of %d samples, first at %s)\n",
+                text_of(wish, "policy"), text_of(wish, "text"),
+                (int)json_integer_at_path(wish, "samples"), t->n_samples, text_of(wish, "from"));
     return 0;
 }

@@ -21,6 +21,7 @@ static void release_policy(struct backtest_policy *p)
     free(p->source);
     free(p->params_text);
     json_decref(p->unmet);
+    json_decref(p->last_notes);
     json_decref(p->last_body);
     json_decref(p->last_hints);
     json_decref(p->manifest);
@@ -209,6 +210,20 @@ static void note_unmet_wishes(struct backtest_policy *p, const struct replay *r,
     }
 }
 
+static void collect_notes(const struct backtest *b, struct backtest_policy *p,
+                          const struct replay *r, json_t *notes)
+{
+    if (b->notes == NULL)
+        return;
+    JSON_EACH_MEMBER (key, value, notes)
+        if (!json_equal(value, json_object_get(p->last_notes, key)))
+            json_array_append_new(b->notes,
+                                  json_pack("{s:s, s:s, s:s, s:O}", "at", TIME_TEXT(replay_now(r)),
+                                            "policy", p->name, "key", key, "value", value));
+    json_decref(p->last_notes);
+    p->last_notes = json_incref(notes);
+}
+
 /* The hooks allow, prefer and limits also run in the evaluations of other policies. */
 static void note_other_policies(const struct backtest *b, const json_t *health)
 {
@@ -239,6 +254,7 @@ int backtest_decide(const struct backtest *b, struct backtest_policy *p, struct 
         return rc;
     note_health(p, &result);
     note_unmet_wishes(p, r, result.health);
+    collect_notes(b, p, r, result.notes);
     note_other_policies(b, result.health);
     JSON_EACH (release, json_at(result.health, "releases"))
         replay_retire_vm(r, text_at(release, "retire"));

@@ -124,7 +124,8 @@ static int assume_installation(struct backtest *b, struct trace *t, struct err *
 static int backtest(const struct cli *cli, struct backtest_options *o, struct err *err)
 {
     _cleanup_json_ json_t *stored = NULL;
-    _cleanup_(backtest_done) struct backtest b = {.o = o};
+    _cleanup_json_ json_t *notes = json_array();
+    _cleanup_(backtest_done) struct backtest b = {.o = o, .notes = o->list_notes ? notes : NULL};
     _cleanup_(trace_freep) struct trace *t = NULL, *unmoved = NULL;
     _cleanup_(replay_freep) struct replay *r = NULL, *idle = NULL;
     _cleanup_json_ json_t *report = NULL;
@@ -200,6 +201,8 @@ CLI_COMMAND(
            "to set it in one policy"),
     OPTION("--moves", a.options.list_moves,
            "List every move, shutdown, start, standby and wake-up"),
+    OPTION("--notes", a.options.list_notes,
+           "List each value of c:note when it is new or has changed"),
     OPTION("--svg FILE", a.options.svg,
            "Write a chart of hosts in use, load, power and moves over time"),
     HELP_ENTRY("-o json", "Print the results as JSON"),

@@ -119,6 +119,8 @@ static struct lane *lane_of(struct evaluator *ev, const struct evaluation *e, bo
         return lane_of_request(ev, e->request);
     if (e->is_trial && e->shadow)
         return &ev->lanes[PREVIEW];
+    if (e->is_trial && text_is(e->class, "optimise"))
+        return &ev->lanes[PATIENT];
     if (e->validate != NULL || e->is_trial)
         return &ev->lanes[URGENT];
     if (e->shadow || e->source == NULL)

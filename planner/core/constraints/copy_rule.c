@@ -47,6 +47,12 @@ static enum storage_local find_rule(const struct model *m, const struct model_vm
     return tag != NULL ? storage_parse_local_disk_rule(tag) : m->storage_local;
 }
 
+/* A user who has tagged the VM has decided about it. */
+static bool policy_copies(const struct model *m, const struct model_vm *vm)
+{
+    return m->policy_copies && model_tag(&vm->tags, STORAGE_LOCAL_KEY) == NULL;
+}
+
 static bool has_local_files(const struct model *m, const struct model_vm *vm)
 {
     if (vm->host == MODEL_NONE)
@@ -61,7 +67,8 @@ static bool find_job(const struct planner_problem *p, const struct model_vm *vm,
     *ret = (struct storage_job){.class = p->job_class,
                                 .is_urgent = p->urgent != NULL && vm->home != MODEL_NONE &&
                                              p->urgent[vm->home],
-                                .asks_to_copy = p->copy_storage};
+                                .asks_to_copy = p->copy_storage,
+                                .policy_copies = policy_copies(p->model, vm)};
     if (find_rule(p->model, vm) == STORAGE_LOCAL_POWER)
         ret->saves_power = saves_power(p, vm);
     if (p->mode == PLANNER_RESTART)
@@ -85,7 +92,10 @@ bool copy_rule_allows_disk_copy(const struct planner_problem *p, int v)
 
 bool copy_rule_allows_copy_to_save_power(const struct model *m, int v)
 {
-    const struct storage_job job = {.class = "optimise", .saves_power = true};
+    const struct storage_job job = {.class = "optimise",
+                                    .asks_to_copy = m->policy_copies,
+                                    .policy_copies = policy_copies(m, &m->vms[v]),
+                                    .saves_power = true};
     return has_local_files(m, &m->vms[v]) &&
            storage_local_allows_copy(find_rule(m, &m->vms[v]), &job);
 }
@@ -114,6 +124,7 @@ static void recommend(const struct planner_problem *p, const struct model_vm *vm
     /* The remedy for a read-only file ends with an alternative to copying (", or ..."). Keep it. */
     const char *rest = ret->code != FIT_LOCAL_DISK ? strstr(ret->relax, ", or ") : NULL;
     _cleanup_(freep) char *other = xstrdup(rest != NULL ? rest : "");
+    job.policy_copies = false; /* one policy is no reason to change the setting for all drains */
     bool drain_suffices = storage_local_allows_copy(STORAGE_LOCAL_DRAIN, &job);
     const char *value = drain_suffices ? "drain" : "always";
     if (model_tag(&vm->tags, STORAGE_LOCAL_KEY) != NULL)
@@ -123,6 +134,11 @@ static void recommend(const struct planner_problem *p, const struct model_vm *vm
     else if (job.asks_to_copy && !drain_suffices) /* "always" would let every policy copy */
         fit_relax(ret, ret->code, ret->unit, ret->amount, ret->subject,
                   "exempt the VM from " STORAGE_LOCAL_KEY ", which overrules copy_storage (%s)",
+                  SHELL("skein vm tag %s " STORAGE_LOCAL_KEY "=always",
+                        shell_choose_vm_name_or_uuid(vm->name, vm->uuid)));
+    else if (p->is_for_wishes && !drain_suffices && p->model->storage_local != STORAGE_LOCAL_STAY)
+        fit_relax(ret, ret->code, ret->unit, ret->amount, ret->subject,
+                  "declare copy_storage = true in the policy, or tag the VM (%s)",
                   SHELL("skein vm tag %s " STORAGE_LOCAL_KEY "=always",
                         shell_choose_vm_name_or_uuid(vm->name, vm->uuid)));
     else

@@ -109,6 +109,7 @@ struct planner_problem {
     msec now;            /* wall clock: the snapshot's time or --at */
     msec cooldown_ms;    /* no second move of a VM within; 0 = none */
     bool override_holds; /* class safety, drain or user */
+    bool is_for_wishes;  /* of a policy without a trigger; this only changes the remedies */
     bool copy_storage;   /* the caller asks for local disks to be copied */
     /* The plan class to check against storage.local (copy_rule.h). If NULL, the class is derived
      * from the mode, except that an explicit request with copy_storage is not checked. */

@@ -314,6 +314,7 @@ struct model_vm {
     msec last_move, hold_until; /* wall clock */
     enum tri hold_after_move;   /* TRI_YES: only a manual migration causes the hold */
     msec idle_since;            /* wall clock; see MODEL_IDLE_MILLICORES */
+    msec stopped_at;            /* wall clock; only for a VM that is shut off */
     const char *stopped_by;     /* the policy that shut it down, or NULL */
     const char *runs_despite;   /* the policies against which a user has started it, or NULL */
     msec runs_until;            /* wall clock; from skein vm start --for */
@@ -393,7 +394,8 @@ struct model {
     int n_rules;
     struct model_limits limits; /* defaults 5, 1, 2, 0 where absent */
     enum storage_local storage_local;
-    bool saves_power; /* derived: the plan is for a policy with the goal consolidate */
+    bool policy_copies; /* derived: the plan is for a policy with the option copy_storage */
+    bool saves_power;   /* derived: the plan is for a policy with the goal consolidate */
     struct model_strings movable_networks; /* the setting network.movable */
     bool is_automatic; /* no user has asked for the migrations that are being planned */
     struct model_values external;

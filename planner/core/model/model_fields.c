@@ -535,6 +535,7 @@ static const struct field vm_fields[] = {
     {"hold_until", FIELD_TIME, VM(hold_until), NULL},
     {"hold_after_move", FIELD_BOOL, VM(hold_after_move), NULL},
     {"idle_since", FIELD_TIME, VM(idle_since), NULL},
+    {"stopped_at", FIELD_TIME, VM(stopped_at), NULL},
     {"stopped_by", FIELD_STRING, VM(stopped_by), NULL},
     {"runs_despite", FIELD_STRING, VM(runs_despite), NULL},
     {"runs_until", FIELD_TIME, VM(runs_until), NULL},

@@ -1,14 +1,16 @@
 /* policy_traits.h - in which decisions a policy takes part, without running Lua. Pure.
  *
- * The leader records a version's hooks after its first evaluation. Until then, and in a snapshot
- * that lacks them, a search of the source stands in. It can only err towards a trait that the
- * policy lacks, which costs time. */
+ * The leader records a version's hooks when it is activated. A search of the source stands in if
+ * there is no record: until that is committed, for a version that does not load, and in a cluster
+ * or a snapshot of version 0.7. It errs towards a trait that the policy lacks, which costs time. */
 #ifndef SKEIN_PLANNER_CORE_MODEL_POLICY_TRAITS_H
 #define SKEIN_PLANNER_CORE_MODEL_POLICY_TRAITS_H
 
 #include <jansson.h>
 #include <stdbool.h>
 #include <stddef.h>
+
+#define POLICY_MEMORY_MAX 16384 /* bytes of c.memory, as JSON */
 
 struct policy_traits {
     bool has_trigger;

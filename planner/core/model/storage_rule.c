@@ -92,9 +92,9 @@ bool storage_local_allows_copy(enum storage_local rule, const struct storage_job
     case STORAGE_LOCAL_STAY:
         return false;
     case STORAGE_LOCAL_DRAIN:
-        return empties_or_refills_host(job);
+        return empties_or_refills_host(job) || job->policy_copies;
     case STORAGE_LOCAL_POWER:
-        return empties_or_refills_host(job) || job->saves_power;
+        return empties_or_refills_host(job) || job->policy_copies || job->saves_power;
     case STORAGE_LOCAL_ALWAYS:
         break;
     }

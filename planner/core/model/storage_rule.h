@@ -22,7 +22,7 @@
 enum storage_local {
     STORAGE_LOCAL_UNSET,  /* a plan copies disks only if its policy or request asks for that */
     STORAGE_LOCAL_STAY,   /* no plan may copy disks */
-    STORAGE_LOCAL_DRAIN,  /* only drains, restores and urgent thermal relief may copy disks */
+    STORAGE_LOCAL_DRAIN,  /* drains, restores, urgent thermal relief and policies that ask for it */
     STORAGE_LOCAL_POWER,  /* those, and the plans that empty a host for standby or relieve one */
     STORAGE_LOCAL_ALWAYS, /* every plan may copy disks */
 };
@@ -46,8 +46,9 @@ struct storage_job {
     const char *class; /* of the plan */
     bool is_urgent;    /* the policy regards the VM's host as critical */
     bool asks_to_copy;
-    bool starts_vm;   /* Skein has stopped the VM, which cannot start again on its own host */
-    bool saves_power; /* it empties a host for standby, or relieves a host after a wake-up */
+    bool policy_copies; /* its policy has the option copy_storage, and the VM has no tag */
+    bool starts_vm;     /* Skein has stopped the VM, which cannot start again on its own host */
+    bool saves_power;   /* it empties a host for standby, or relieves a host after a wake-up */
 };
 
 bool storage_local_allows_copy(enum storage_local rule, const struct storage_job *job);

@@ -361,6 +361,7 @@ void policy_api_free(struct api *a)
     for (int k = KIND_HOST; k <= KIND_CONTEXT; k++)
         json_decref(a->reads[k]);
     json_decref(a->memory);
+    json_decref(a->timers);
     json_decref(a->notes);
     json_decref(a->decisions);
     json_decref(a->history);

@@ -95,6 +95,7 @@ struct api {
     json_t *reads[KIND_CONTEXT + 1]; /* {field: true}; NULL with api = 1 */
     json_t *memory;                  /* as the snapshot has it, once it was asked for */
     int ref_memory;
+    json_t *timers; /* of c:sustained in this evaluation, or NULL */
     struct api_refusal *refusals;
     size_t n_refusals, cap_refusals;
 };
@@ -193,6 +194,8 @@ int l_request_stop(lua_State *L);
 int l_request_retire(lua_State *L);
 int l_request_start(lua_State *L);
 int l_announce(lua_State *L);
+lua_Number l_seconds(lua_State *L, struct api *a, int idx); /* of a number or a duration */
+int l_sustained(lua_State *L);
 void l_push_memory(struct api *a);
 void api_note_read(struct api *a, enum kind kind, const char *field);
 void l_push_tags(struct api *a, struct object o); /* the table is not frozen yet */

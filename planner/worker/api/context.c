@@ -141,6 +141,7 @@ int l_destinations(lua_State *L)
                                       .now = a->now,
                                       .cooldown_ms = a->cooldown_ms,
                                       .override_holds = policy_overrides_holds(a->policy),
+                                      .copy_storage = a->policy->copies_storage,
                                       .job_class = a->policy->class,
                                       .n_plus = reserve ? QUANTITY_UNKNOWN : 0});
     lua_Integer n = 0;
@@ -395,6 +396,7 @@ static void l_new_context(struct api *a, int view)
     l_add_method(a, "date", l_date);
     l_add_method(a, "during", l_during);
     l_add_method(a, "next_window", l_next_window);
+    l_add_method(a, "sustained", l_sustained);
     l_add_method(a, "announce", l_announce);
     l_add_method(a, "usual", l_usual);
     l_add_method(a, "usual_range", l_usual_range);

@@ -282,7 +282,7 @@ static void l_check_context(lua_State *L, const char *name)
 }
 
 /* Seconds, from a number or what duration() understands. */
-static lua_Number l_seconds(lua_State *L, struct api *a, int idx)
+lua_Number l_seconds(lua_State *L, struct api *a, int idx)
 {
     if (lua_type(L, idx) != LUA_TNUMBER) {
         sandbox_push_globals(a->policy->sb);

@@ -118,8 +118,10 @@ static void push_idle_time(const struct api *a, const struct model_vm *vm)
 {
     if (vm->state != VM_RUNNING || vm->cpu_used_cores == QUANTITY_UNKNOWN)
         lua_pushnil(a->L);
-    else if (vm->idle_since == QUANTITY_UNKNOWN)
+    else if (vm->cpu_used_cores >= MODEL_IDLE_MILLICORES)
         lua_pushinteger(a->L, 0);
+    else if (vm->idle_since == QUANTITY_UNKNOWN)
+        lua_pushnil(a->L);
     else
         lua_pushinteger(a->L, MAX(sat_sub(a->now, vm->idle_since), (msec)0) / 1000);
 }
@@ -174,6 +176,8 @@ static void l_push_version(struct api *a, const char *text)
     X(movable, lua_pushboolean(a->L, a->movable[o.index]))                                         \
     X(starting, lua_pushboolean(a->L, is_starting(a->model, vm)))                                  \
     X(stopped_by, lua_pushstring(a->L, vm->stopped_by))                                            \
+    X(stopped_at,                                                                                  \
+      api_push_seconds(a->L, vm_takes_resources(vm) ? QUANTITY_UNKNOWN : vm->stopped_at))          \
     X(idle_for, push_idle_time(a, vm))                                                             \
     X(last_move, api_push_seconds(a->L, vm->last_move))                                            \
     X(moves_24h, api_push_integer(a->L, vm->moves_24h))                                            \
@@ -419,39 +423,23 @@ const char *const api_host_fields[] = {"name",
                                        "external",
                                        "thermal",
                                        HOST_METRICS(NAME_METRIC) NULL};
-const char *const api_vm_fields[] = {"name",
-                                     "uuid",
-                                     "host",
-                                     "state",
-                                     "owner",
-                                     "priority",
-                                     "tags",
-                                     "persistent",
-                                     "autostart",
-                                     "vcpus",
-                                     "cpu",
-                                     "mem",
-                                     "heat",
-                                     "external",
-                                     "storage",
-                                     "networks",
-                                     "local_disk",
-                                     "machine",
-                                     "cpu_model",
-                                     "devices",
-                                     "blockers",
-                                     "movable",
-                                     "last_move",
-                                     "moves_24h",
-                                     "hold_until",
-                                     "postcopy_allowed",
-                                     "starting",
-                                     "stopped_by",
-                                     "history",
-                                     "destinations",
-                                     "seconds_to",
-                                     "idle_for",
-                                     VM_METRICS(NAME_METRIC) NULL};
+const char *const api_vm_fields[] = {"name",         "uuid",
+                                     "host",         "state",
+                                     "owner",        "priority",
+                                     "tags",         "persistent",
+                                     "autostart",    "vcpus",
+                                     "cpu",          "mem",
+                                     "heat",         "external",
+                                     "storage",      "networks",
+                                     "local_disk",   "machine",
+                                     "cpu_model",    "devices",
+                                     "blockers",     "movable",
+                                     "last_move",    "moves_24h",
+                                     "hold_until",   "postcopy_allowed",
+                                     "starting",     "stopped_by",
+                                     "stopped_at",   "history",
+                                     "destinations", "seconds_to",
+                                     "idle_for",     VM_METRICS(NAME_METRIC) NULL};
 const char *const api_context_fields[] = {"now",         "taken_at",
                                           "cluster",     "seed",
                                           "params",      "hosts",
@@ -470,7 +458,7 @@ const char *const api_context_fields[] = {"now",         "taken_at",
                                           "stop",        "start",
                                           "during",      "next_window",
                                           "announce",    "retire",
-                                          NULL};
+                                          "sustained",   NULL};
 
 static const char *const *const class_fields[] = {NULL, api_host_fields, api_vm_fields,
                                                   api_context_fields};

@@ -109,9 +109,8 @@ static inline bool policy_has_shared_hooks(const struct policy *p)
     return p->has[HOOK_ALLOW] || p->has[HOOK_PREFER] || p->has[HOOK_LIMITS];
 }
 
-#define POLICY_MEMORY_MAX 16384 /* bytes of c.memory, as JSON */
-#define POLICY_LOG_MAX 100      /* lines of print() that are kept */
-#define POLICY_ANY "*"          /* settings under this name are for the policy whatever its name */
+#define POLICY_LOG_MAX 100 /* lines of print() that are kept */
+#define POLICY_ANY "*"     /* settings under this name are for the policy whatever its name */
 
 /* Load the policy's text into a fresh sandbox. settings is a list [{name, params}] as the snapshot
  * has it, or NULL. A parameter is what settings have for POLICY_ANY, else what the text carries

@@ -236,6 +236,8 @@ int evaluation_body(struct evaluation *e, json_t **ret, struct err *err)
     /* The hosts apply storage.local themselves, and do not know the policy's goal. */
     if (rc == 0 && e->model->saves_power && copies_disks(e->result))
         json_object_set_new(*ret, "saves_power", json_true());
+    if (rc == 0 && e->model->policy_copies && copies_disks(e->result))
+        json_object_set_new(*ret, "policy_copies", json_true());
     if (rc == 0 && e->operation != NULL)
         json_object_set(*ret, "operation", e->operation);
     if (rc == 0 && e->objective.is_emergency)

@@ -125,7 +125,8 @@ void effects_find_idle_hooks(const struct evaluation *e, json_t *warnings)
         effects_say(warnings, "%s: guards = true has no effect without filter or rules", p->file);
     bool requests = mentions(e, ":move") || mentions(e, ":standby") || mentions(e, ":wake") ||
                     mentions(e, ":stop") || mentions(e, ":start") || mentions(e, ":retire");
-    if (p->has[HOOK_PLAN] && !requests && !mentions(e, "memory") && !mentions(e, "print"))
+    if (p->has[HOOK_PLAN] && !requests && !mentions(e, "memory") && !mentions(e, "print") &&
+        !mentions(e, ":note"))
         effects_say(warnings,
                     "%s:%d: plan never calls c:move, c:standby, c:wake, c:stop or c:start, so it "
                     "has no effect",

@@ -109,6 +109,7 @@ static void apply_power_settings(struct evaluation *e)
             e->model->limits.reserve = SLEEPING_RESERVE_VALUE;
     }
     e->model->saves_power = e->policy.goal == PLANNER_CONSOLIDATE;
+    e->model->policy_copies = e->policy.copies_storage;
     sleeping_reserve_mark_spare_voter(e->model);
 }
 
@@ -449,6 +450,7 @@ static int describe_search(struct evaluation *e, struct err *err)
     guards_load(e);
     if ((rc = take_sources(e, err)) < 0 || (rc = take_objective(e, err)) < 0)
         return rc;
+    e->model->policy_copies = e->objective.copy_storage;
     evaluation_load_shared(e); /* after the objective, which can change the goal */
     return evaluation_numbers(e, e->candidate, err);
 }

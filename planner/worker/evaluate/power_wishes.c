@@ -1,11 +1,17 @@
 #include "planner/worker/evaluate/power_wishes.h"
 
 #include "planner/core/constraints/sleeping_reserve.h"
+#include "planner/core/model/policy_traits.h"
 #include "planner/core/standby_bound.h"
 #include "planner/core/wake.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/unmet.h"
+#include "proto/base/texts.h"
+#include "proto/canon.h"
 #include "proto/json_read.h"
+
+/* If an exchange of the sleeping voter did not last, the same host is not woken again so soon. */
+#define EXCHANGE_PAUSE_MS ((msec)6 * 3600000)
 
 /* ---- collecting ---- */
 
@@ -106,6 +112,63 @@ static void choose_spare_voter(struct evaluation *e, const bool *wished)
         sleeping_reserve_mark_spare_voter(m);
 }
 
+/* Returns true if a policy has put the host into standby that would have taken any host. */
+static bool sleeps_without_wish(const struct evaluation *e, const struct model_host *h)
+{
+    if (h->standby_by == NULL || text_is(h->standby_by, e->policy.name))
+        return false;
+    const char *text = e->model->guards_json;
+    _cleanup_json_ json_t *active = text != NULL ? json_loads(text, 0, NULL) : NULL;
+    const json_t *other = json_find_object_by_string(active, "name", h->standby_by);
+    return other == NULL || !policy_traits_from_json(other).has_plan;
+}
+
+/* Only one voter may sleep. Returns the voter in standby that should wake so that `host` can take
+ * its place, or MODEL_NONE. */
+static int find_voter_to_exchange(const struct evaluation *e, int host)
+{
+    const struct model *m = e->model;
+    int sleeper = MODEL_NONE;
+    if (!sleeping_reserve_is_on(m) || m->hosts[host].voter != TRI_YES)
+        return MODEL_NONE;
+    for (int h = 0; h < m->n_hosts; h++)
+        if (m->hosts[h].voter == TRI_YES && wake_host_may_be_woken(m, h))
+            sleeper = h;
+    if (sleeper == MODEL_NONE || wake_host_must_stay_up(m, host, e->now))
+        return MODEL_NONE;
+    const struct model_host *h = &m->hosts[sleeper];
+    if (h->has_standby_wish || !sleeps_without_wish(e, h))
+        return MODEL_NONE;
+    if (h->woken_at != QUANTITY_UNKNOWN && sat_sub(e->now, h->woken_at) < EXCHANGE_PAUSE_MS)
+        return MODEL_NONE;
+    struct model woken = *m;
+    _cleanup_(freep) struct model_host *hosts =
+        xmemdup(m->hosts, (size_t)m->n_hosts * sizeof *m->hosts);
+    hosts[sleeper].state = HOST_UP;
+    woken.hosts = hosts;
+    return sleeping_reserve_find_spare_voter(&woken) == host ? sleeper : MODEL_NONE;
+}
+
+/* This runs after the hook plan, because a later call may want the sleeping voter to stay off. */
+void power_wishes_exchange_voter(struct wishes *w)
+{
+    struct evaluation *e = w->e;
+    for (int h = 0; h < e->model->n_hosts; h++) {
+        const struct model_host *host = &e->model->hosts[h];
+        if (!host->has_standby_wish || json_object_get(e->kept_awake, host->name) != NULL)
+            continue;
+        int sleeper = find_voter_to_exchange(e, h);
+        if (sleeper == MODEL_NONE)
+            continue;
+        json_object_del(e->unmet, host->name);
+        add_to_objective(e, sleeper, true);
+        if (w->power_why[sleeper] == NULL)
+            w->power_why[sleeper] = xasprintf("%s should wake, so that %s can enter standby",
+                                              e->model->hosts[sleeper].name, host->name);
+        return;
+    }
+}
+
 bool power_wishes_add(void *wishes, const struct api_power *request)
 {
     struct wishes *w = wishes;
@@ -180,6 +243,9 @@ static int plan_power_only(struct wishes *w, struct err *err)
     select_hosts_to_empty(e);
     e->objective.goal = e->n_sources > 0 ? PLANNER_CONSOLIDATE : PLANNER_MOVES;
     e->objective.max_moves = WISHES_MOVES_MAX;
+    /* That setting lets every plan that empties a host for standby copy disks. */
+    if (e->model->storage_local == STORAGE_LOCAL_POWER && !e->model->policy_copies)
+        e->model->saves_power = e->n_sources > 0;
     /* The hooks are loaded again, because they may answer differently for this c.goal. */
     struct shared *first = TAKE_PTR(e->shared);
     evaluation_load_shared(e);

@@ -19,4 +19,7 @@ void power_wishes_spare_hosts(const struct wishes *w, int from, bool *hosts);
 /* Completes e->result, which is NULL if the policy has no other wishes. */
 int power_wishes_plan(struct wishes *w, struct err *err);
 
+/* Wakes the sleeping voter if c:standby() has named another voter that could take its place. */
+void power_wishes_exchange_voter(struct wishes *w);
+
 #endif

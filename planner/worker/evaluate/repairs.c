@@ -1,5 +1,7 @@
 /* repairs.c - finds the VMs that a policy's own allow, limits and prefer want elsewhere. */
+#include "planner/core/constraints/copy_rule.h"
 #include "planner/core/model/traits.h"
+#include "planner/core/wake.h"
 #include "planner/worker/evaluate/unmet.h"
 #include "planner/worker/evaluate/wishes.h"
 #include "planner/worker/shared/shared.h"
@@ -63,6 +65,49 @@ static int add_evictions(struct wishes *w, enum wish_strength strength)
             break;
     }
     return n_left;
+}
+
+/* Returns a host in standby that could take the VM after a wake-up, or MODEL_NONE. */
+static int find_sleeping_destination(struct wishes *w, int vm)
+{
+    struct evaluation *e = w->e;
+    struct shared_objections objections;
+    if (!e->req->power || fit_movable(e->model, vm, e->now, e->policy.cooldown_ms,
+                                      policy_overrides_holds(&e->policy), NULL) != FIT_OK)
+        return MODEL_NONE;
+    bool copies = copy_rule_allows_disk_copy(&w->problem, vm);
+    for (int h = 0; h < e->model->n_hosts; h++) {
+        if (!wake_host_may_be_woken(e->model, h))
+            continue;
+        enum fit_code code =
+            fit_next(e->model, vm, e->model->vms[vm].host, h, copies, &(struct fit_at){0}, NULL);
+        if (code == FIT_OK && !shared_objects(e->shared, vm, h, &objections))
+            return h;
+    }
+    return MODEL_NONE;
+}
+
+/* The planner wakes a host only if that helps the VMs that it was given. Under a ceiling, every VM
+ * of a host is refused, but a few departures suffice. Each VM for which a host could wake is
+ * therefore shown on that host before the next VM is judged. */
+static void add_remaining_evictions(struct wishes *w)
+{
+    const struct model *m = w->e->model;
+    struct shared *s = w->e->shared;
+    bool may_wake = wake_any_host_may_be_woken(m);
+    for (int i = 0; may_wake && i < m->n_vms && w->n_stuck < WISHES_STUCK_MAX; i++) {
+        char why[FIT_TEXT_MAX];
+        int vm = scanned_vm(w, i);
+        if (vm == MODEL_NONE || !shared_own_evicts(s, vm, why))
+            continue;
+        int sleeper = find_sleeping_destination(w, vm);
+        if (sleeper != MODEL_NONE && add_repair(w, vm, NULL, WISH_MUST, why) == MODEL_NONE)
+            shared_place(s, vm, sleeper);
+    }
+    add_evictions(w, WISH_MUST);
+    for (int v = 0; may_wake && v < m->n_vms; v++)
+        if (w->of[v] != NULL && w->of[v]->to == MODEL_NONE)
+            shared_place(s, v, m->vms[v].host);
 }
 
 /* ---- limits ---- */
@@ -313,7 +358,7 @@ void wishes_add_repairs(struct wishes *w)
     struct shared *s = w->e->shared;
     /* A VM that cannot leave may be allowed to stay once another VM has left. */
     if (s->own->policy.has[HOOK_ALLOW] && add_evictions(w, WISH_TRY) > 0)
-        add_evictions(w, WISH_MUST);
+        add_remaining_evictions(w);
     for (int i = 0; i < s->own->n_tallies; i++)
         relieve_limit(w, &s->own->tallies[i]);
     if (s->own->policy.has[HOOK_PREFER])

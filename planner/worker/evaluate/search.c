@@ -220,6 +220,7 @@ void evaluation_problem(struct evaluation *e, struct planner_problem *p)
                                   .now = e->now,
                                   .cooldown_ms = e->policy.cooldown_ms,
                                   .override_holds = policy_overrides_holds(&e->policy),
+                                  .is_for_wishes = e->wishes != NULL,
                                   .copy_storage = o->copy_storage,
                                   .job_class = e->policy.class,
                                   .power = e->req->power,

@@ -383,8 +383,10 @@ int wishes_collect(struct evaluation *e, struct err *err)
                                         vm_power_announce, w};
         rc = hook_plan(&e->hooks, &mover, err);
     }
-    if (rc == 0)
+    if (rc == 0) {
+        power_wishes_exchange_voter(w);
         vm_power_regain_room(w);
+    }
     if (rc == 0 && own != NULL)
         wishes_add_repairs(w);
     if (rc == 0 && own != NULL && sandbox_is_spent(own->sandbox))

@@ -123,7 +123,7 @@ lasting() {
                 del(.cpu.features, .cpu.usable_models, .offers, .hooks, .interface_mbps, .zstd_mib_s) |
                 .connectivity = [.connectivity[]? | select(keys != ["name", "uplink"])]),
             vms: .vms | map(del(.cpu_used_cores, .cpu_steal_percent, .memory_used_mib, .io_mib_s, .iops, .net_mbps, .pressure) |
-                del(.cpu_without, .dirty_mib_s, .qemu, .idle_since) |
+                del(.cpu_without, .dirty_mib_s, .qemu, .idle_since, .stopped_at) |
                 .needs = [.needs[]? | select(test("^(link|console|confinement|setting|writable|user|group|acl|owner|change)") | not)])}' "$1"
 }
 advice() {

@@ -90,7 +90,7 @@ done
 # ---- idle VMs, failures and final stops
 for policy in "${POLICIES[@]}"; do skein policy off --yes "$policy" $(as admin) >/dev/null; done
 sim ctl load vm7 0.01 >/dev/null
-check "an idle VM has an idle time" wait_until 30 snapshot_has '[.vms[] | select(.idle_since).name] | index("vm7")'
+check "a VM that was busy gets an idle time" wait_until 90 snapshot_has '[.vms[] | select(.idle_since).name] | index("vm7")'
 check "a standby is no failure" snapshot_has 'all(.hosts[]; .last_failure == null)'
 sim agent stop hv6
 wait_until 60 snapshot_has '.hosts[5].last_failure == .taken_at'
@@ -107,6 +107,7 @@ check "a policy ends leases" skein policy auto --yes "$SIM_FOLDER/lease.lua" $(a
 check "one lease ends" skein vm tag vm4 power_policy=lease lease=ended $(as admin)
 check "and one pauses" skein vm tag vm6 power_policy=lease lease=paused $(as admin)
 check "the first stop is final" wait_until 90 desired_is vm4 off
+check "and has a time" wait_until 30 snapshot_has '.vms[] | select(.name == "vm4").stopped_at'
 check "the second one is not" wait_until 90 desired_is vm6 off-until
 check "until its lease ends too" skein vm tag vm6 lease=ended $(as admin)
 check "which frees its room" wait_until 60 snapshot_has 'all(.vms[]; .stopped_by == null)'

@@ -286,7 +286,8 @@ struct driver *leader_get_driver(const struct leader *d _unused_)
     return NULL;
 }
 
-void planning_add_policy_memory(const struct planning *d _unused_, json_t *snapshot _unused_)
+void planning_add_policy_memory(const struct planning *d _unused_,
+                                const struct state *state _unused_, json_t *snapshot _unused_)
 {
 }
 

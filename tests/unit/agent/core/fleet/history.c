@@ -127,12 +127,50 @@ static void a_vm_is_idle_since_its_last_busy_minute(void **state _unused_)
     /* The time without measurements may have been busy. */
     at += 20 * 60000;
     history_vm(h, "vm", 20, at);
-    assert_int_equal(history_get_idle_since(h, "vm"), at);
+    assert_true(history_get_idle_since(h, "vm") == QUANTITY_UNKNOWN);
 
     history_note_stopped_vm(h, "vm");
     history_vm(h, "vm", 20, at + 60000);
     assert_int_equal(history_get_idle_since(h, "vm"), at + 60000);
     history_free(h);
+}
+
+/* Reports an idle VM every 10 s from `from` to `to`. The leader may be NULL. */
+static void report_idle_vm(struct history *host, struct history *leader, msec from, msec to)
+{
+    for (msec at = from; at <= to; at += 10000) {
+        history_vm(host, "vm", 20, at);
+        if (leader == NULL)
+            continue;
+        history_vm(leader, "vm", 20, at);
+        history_merge_idle_time(leader, "vm", history_get_idle_time(host, "vm", at), at);
+    }
+}
+
+static void an_idle_time_survives_a_new_leader_and_a_migration(void **state _unused_)
+{
+    const msec hour = 3600000;
+    struct history *source = history_new(), *destination = history_new(), *leader = history_new();
+    history_vm(source, "vm", 900, NOON);
+    report_idle_vm(source, NULL, NOON + 60000, NOON + hour);
+    report_idle_vm(source, leader, NOON + hour, NOON + hour);
+    assert_int_equal(history_get_idle_since(leader, "vm"), NOON + 60000);
+    report_idle_vm(destination, leader, NOON + hour + 10000, NOON + 2 * hour);
+    assert_int_equal(history_get_idle_since(leader, "vm"), NOON + 60000);
+    history_free(source);
+    history_free(destination);
+    history_free(leader);
+}
+
+static void a_first_measurement_does_not_mean_that_a_vm_was_busy(void **state _unused_)
+{
+    struct history *host = history_new(), *leader = history_new();
+    report_idle_vm(host, leader, NOON, NOON + 14 * 60000);
+    assert_true(history_get_idle_since(leader, "vm") == QUANTITY_UNKNOWN);
+    report_idle_vm(host, leader, NOON + 14 * 60000, NOON + 15 * 60000);
+    assert_int_equal(history_get_idle_since(leader, "vm"), NOON);
+    history_free(host);
+    history_free(leader);
 }
 
 int main(void)
@@ -144,6 +182,8 @@ int main(void)
         cmocka_unit_test(history_continues_after_clock_is_set_back),
         cmocka_unit_test(hosts_are_told_apart),
         cmocka_unit_test(a_vm_is_idle_since_its_last_busy_minute),
+        cmocka_unit_test(an_idle_time_survives_a_new_leader_and_a_migration),
+        cmocka_unit_test(a_first_measurement_does_not_mean_that_a_vm_was_busy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

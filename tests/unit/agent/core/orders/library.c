@@ -7,9 +7,16 @@
 
 static char guard[64]; /* the text that guards beta, when it was last asked; "": none */
 
+static json_int_t first_remembered; /* the first number that a snapshot's memory had; -1: unset */
+
 static void note_guard(const struct evaluation *e)
 {
     _cleanup_json_ json_t *doc = json_loadb(e->snapshot, e->snapshot_len, 0, NULL);
+    char digest[HASH_HEX_SIZE];
+    library_digest("rests", strlen("rests"), digest);
+    const json_t *memory = json_object_get(json_at(doc, "decision_state.memory"), digest);
+    if (first_remembered < 0)
+        first_remembered = json_integer_at_path(memory, "since");
     const json_t *first = json_array_get(json_object_get(doc, "guards"), 0);
     const char *source = json_string_value(json_object_get(first, "source"));
     if (e->policy != NULL && strcmp(e->policy, "beta") == 0)
@@ -247,6 +254,44 @@ static void what_runs_guards(void **state)
     assert_string_equal(guard, good);
 }
 
+static void hooks_are_recorded_without_an_evaluation(void **state _unused_)
+{
+    WITH_WORLD(9);
+    char digest[HASH_HEX_SIZE];
+    const char *source = "names no hook";
+    library_digest(source, strlen(source), digest);
+    _cleanup_(freep) char *manifest =
+        xasprintf("{\"digest\": \"%s\", \"hooks\": [\"allow\"], \"guards\": false}", digest);
+    w.manifest = manifest;
+    say(&w, "anna", TRUST_ADMIN, json_pack("{s:s, s:s}", "type", "policy-pause", "reason", "work"));
+    assert_non_null(library_get_policy_pause_command(state_library(leaders_state(&w))));
+    say(&w, "anna", TRUST_ADMIN, command("policy-promote", "beta", source, source));
+    world_run(&w, 2000);
+    struct policy_traits traits = library_get_traits(record(&w, "beta")->active);
+    assert_true(traits.has_shared_hooks);
+    assert_false(traits.has_trigger);
+}
+
+static void a_new_leader_continues_with_the_memory(void **state _unused_)
+{
+    WITH_WORLD(10);
+    w.health = "{\"memory\": {\"since\": 7}}";
+    world_run(&w, 10000);
+    assert_string_equal(record(&w, "beta")->active->memory, "{\"since\":7}");
+    size_t n_entries = w.n_log;
+    world_run(&w, 20000);
+    for (size_t i = n_entries; i < w.n_log; i++)
+        assert_int_not_equal(w.log[i].entry->kind_case, SKEIN__ENTRY__KIND_POLICY_MEMORY);
+
+    elect(&w, 1);
+    first_remembered = -1;
+    world_run(&w, MINUTE);
+    assert_int_equal(first_remembered, 7);
+
+    say(&w, "anna", TRUST_ADMIN, command("policy-promote", "beta", "waits", "waits"));
+    assert_null(record(&w, "beta")->previous->memory);
+}
+
 static void what_is_malformed_is_refused(void **state)
 {
     (void)state;
@@ -343,6 +388,8 @@ int main(void)
         cmocka_unit_test(promoted_and_reverted),
         cmocka_unit_test(a_broken_version_makes_way_for_the_one_before),
         cmocka_unit_test(what_runs_guards),
+        cmocka_unit_test(hooks_are_recorded_without_an_evaluation),
+        cmocka_unit_test(a_new_leader_continues_with_the_memory),
         cmocka_unit_test(what_is_malformed_is_refused),
         cmocka_unit_test(the_library_has_an_end),
         cmocka_unit_test(the_image_holds_it_all),

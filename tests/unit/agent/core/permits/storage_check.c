@@ -21,14 +21,17 @@ static void set(struct settings *settings, const char *key, const char *value, u
     assert_ok(settings_apply(settings, &c, &envelope, 1, &err), &err);
 }
 
-/* As the destination of a move with a disk copy, or of a VM without disk locks. */
+/* As the destination of a move with a disk copy, or of a VM without disk locks. The policy "copies"
+ * has the option copy_storage. */
 static bool accepts(const struct settings *settings, const char *class, const char *policy,
                     bool urgent, bool copies)
 {
     const struct node_conf conf = {.host = "hv2", .settings = settings};
     const struct step s = {.conf = &conf};
-    const struct plan_body body = {
-        .class = (char *)class, .policy = (char *)policy, .urgent = urgent};
+    const struct plan_body body = {.class = (char *)class,
+                                   .policy = (char *)policy,
+                                   .urgent = urgent,
+                                   .policy_copies = text_is(policy, "copies")};
     struct plan_move move = {.type = PLAN_MIGRATE, .vm = (char *)"db", .to = (char *)"hv2"};
     Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT;
     struct err err;
@@ -49,6 +52,9 @@ static void copies_follow_the_setting_and_the_tag(void **state)
     assert_true(accepts(settings, "thermal", "thermal_relief", true, true));
     assert_false(accepts(settings, "thermal", "thermal_relief", false, true));
     assert_false(accepts(settings, "optimise", "", true, true));
+    assert_true(accepts(settings, "optimise", "copies", false, true));
+    set(settings, TAG "storage.local", "drain", TRUST_OPERATOR);
+    assert_false(accepts(settings, "optimise", "copies", false, true));
     set(settings, TAG "storage.local", "stay", TRUST_OPERATOR);
     assert_false(accepts(settings, "drain", "maintenance_drain", false, true));
     assert_false(accepts(settings, "drain", "", false, true));
