@@ -96,7 +96,7 @@ function controls(policy, view) {
 /** @param {Policy} policy */
 function update({ name, automation: level, shipped_differs: differs }) {
   return differs && h('p', { class: 'small' }, 'The shipped version differs from the active version. To activate it: ',
-    h('code', {}, level?.level === 'manual' || level?.expires_at ? `skein policy manual ${quoted(`${name}.lua`)}` : `skein policy auto --upgrade ${quoted(name)}`))
+    h('code', {}, level?.level === 'manual' || level?.expires_at ? `skein policy manual --upgrade ${quoted(name)}` : `skein policy auto --upgrade ${quoted(name)}`))
 }
 
 /** @param {Policy} policy @param {import('./types.js').View} view */

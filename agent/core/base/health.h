@@ -241,7 +241,7 @@
       "add a host, or before a drain, run: skein rule set @ --should --for 2h")                    \
     X(POLICY_OUTDATED, "info", "the shipped version of a policy behaves differently",              \
       "as an admin, run skein policy auto --upgrade @ (for a manual policy: skein policy manual "  \
-      "@.lua)")                                                                                    \
+      "--upgrade @)")                                                                              \
     X(PARAMS_NOT_STORED, "warning", "agent.conf has policy parameters that the cluster lacks",     \
       "store the parameters as the message describes, remove policies.params from agent.conf, "    \
       "and restart the agent")                                                                     \

@@ -7,6 +7,7 @@
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/policy/policy_values.h"
+#include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
@@ -35,8 +36,7 @@ void policy_print_automation(const json_t *policy)
     if (text_at(policy, "automation.order") != NULL && until == NULL)
         puts(SHELL("skein policy auto --upgrade %s", name));
     else
-        printf("%s%s\n", SHELL("skein policy manual %s.lua", name),
-               json_at(policy, "active.params") != NULL ? ", with your --param options" : "");
+        puts(SHELL("skein policy manual --upgrade %s", name));
 }
 
 /* A rolling update is listed as an order too, but names no version. */
@@ -212,6 +212,29 @@ static bool names_file(const char *operand)
     return strchr(operand, '/') != NULL || ends_with(operand, ".lua");
 }
 
+static int read_file_operand(const char *path, const struct auto_args *args,
+                             struct policy_version *ret, struct err *err)
+{
+    if (args->upgrade)
+        return err_set(err, ERR_INVALID, "--upgrade requires a policy name, not a file");
+    return policy_version_of_file(path, args->params, ret, err);
+}
+
+/* A file has its default parameters, which is also the way to return to them. */
+static void report_reset_params(const json_t *record, const struct auto_args *args)
+{
+    JSON_EACH_MEMBER (key, value, json_at(json_at(record, last_stage(record)), "params")) {
+        if (json_object_get(args->params->all, key) != NULL)
+            continue;
+        _cleanup_(freep) char *text = json_dumps(value, JSON_ENCODE_ANY);
+        _cleanup_(freep) char *option =
+            xasprintf("%s=%s", key, json_is_string(value) ? json_string_value(value) : text);
+        text_tidy(option);
+        fprintf(stderr, "warning: the file resets a parameter to its default; to keep it, add %s\n",
+                SHELL("--param %s", option));
+    }
+}
+
 /* Switches on a policy that was off or in shadow mode, for skein policy auto and manual. */
 static int switch_on(const struct cli *cli, const struct signer *signer, const json_t *record,
                      const struct policy_version *v, struct err *err)
@@ -305,15 +328,15 @@ static int make_automatic(const struct cli *cli, const struct auto_args *args, s
     _cleanup_(sign_closep) struct signer *signer = NULL;
     int rc;
     bool is_file = names_file(name);
-    if (is_file && args->upgrade)
-        return err_set(err, ERR_INVALID, "--upgrade requires a policy name, not a file");
-    if (is_file && policy_version_of_file(name, args->params, &v, err) < 0)
+    if (is_file && read_file_operand(name, args, &v, err) < 0)
         return -(int)err->code;
     name = is_file ? v.name : name;
     if ((rc = order_limits_record(cli, name, &record, err)) < 0 ||
         (!is_file && (rc = choose_version(record, name, args, &v, err)) < 0) ||
         (rc = cli_get(cli, "/v1/orders", &doc, err)) < 0)
         return rc;
+    if (is_file)
+        report_reset_params(record, args);
     const json_t *orders = json_object_get(doc, "orders");
     if (strcmp(v.name, name) != 0 || (command = order_limits_command(name, &v)) == NULL)
         return err_set(err, ERR_CONFLICT,
@@ -417,7 +440,7 @@ static int make_manual(const struct cli *cli, const struct auto_args *args,
                        struct policy_version *v, json_t *removed, struct err *err)
 {
     const char *name = cli->operands[0];
-    if (names_file(name) && policy_version_of_file(name, args->params, v, err) < 0)
+    if (names_file(name) && read_file_operand(name, args, v, err) < 0)
         return -(int)err->code;
     name = v->name != NULL ? v->name : name;
     _cleanup_json_ json_t *record = NULL, *doc = NULL;
@@ -427,6 +450,8 @@ static int make_manual(const struct cli *cli, const struct auto_args *args,
         (rc = cli_get(cli, "/v1/orders", &doc, err)) < 0 ||
         (rc = sign_open(cli, &args->sign, &signer, err)) < 0)
         return rc;
+    if (v->name != NULL)
+        report_reset_params(record, args);
     /* For a retired policy with a standing order, the command only removes the order. */
     bool has_order = current_order(json_object_get(doc, "orders"), name) != NULL;
     bool activates = strcmp(last_stage(record), "active") != 0 &&
@@ -437,7 +462,7 @@ static int make_manual(const struct cli *cli, const struct auto_args *args,
                        name);
     if (strcmp(name, "maintenance_drain") == 0) /* built in, so it needs no stored version */
         activates = false;
-    if (v->name == NULL && (activates || args->params->all != NULL) &&
+    if (v->name == NULL && (activates || args->upgrade || args->params->all != NULL) &&
         (rc = choose_version(record, name, args, v, err)) < 0)
         return rc;
     _cleanup_json_ json_t *ending = json_array(), *answer = NULL;
@@ -473,6 +498,8 @@ CLI_COMMAND(
     "approved start no further migrations. Requires the approver or admin role, and the admin\n"
     "role to activate a new policy, file or parameter.\n\n",
     OPTION("--param NAME=VALUE", args.typed.texts, "first change this parameter (repeatable)"),
+    OPTION("--upgrade", args.upgrade,
+           "first activate the shipped version, with the stored parameters"),
     SIGNED_BY(args.sign),
     EXAMPLES("  skein policy manual --reason \"change freeze\" thermal_relief\n"))
 {

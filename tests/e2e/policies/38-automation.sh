@@ -53,6 +53,8 @@ check "and the status says that the shipped one behaves differently" wait_until 
 check "the admin upgrades it, and keeps the morning" skein policy auto --upgrade --param wake_all=true night_consolidation $(as admin)
 check "which ends that finding" wait_until 10 fails outdated
 check "the night policy is made manual" skein policy manual night_consolidation $(as admin)
+check "where an upgrade" skein policy manual --upgrade night_consolidation $(as admin)
+check "keeps the parameters too" policy night_consolidation '.automation.level == "manual" and .active.params.wake_all'
 
 openssl x509 -in "$ADA/ada.pem" -pubkey -noout >"$SIM_FOLDER/ada.pub"
 check "the admin's certificate is renewed" issue --public-key "$SIM_FOLDER/ada.pub" --out "$RENEWED"
