@@ -1,11 +1,13 @@
 /* enforce.c - repair violated rules by one move after another, each the one that mends most, until
- * none is left or none can be lessened. Must rules first; then should rules, by moves that are
+ * none is left or none can be lessened. Must rules first, also by moving other VMs out of the way
+ * (repair_room.h); then should rules, by moves that are
  * worth it: for those, what people hold, or what has just moved, stays. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "planner/core/refine/wrongs.h"
+#include "planner/core/repair_room.h"
 #include "planner/core/solve.h"
 #include "proto/base/util.h"
 
@@ -14,7 +16,8 @@
 /* The policy scores this many of a batch's best repairs. */
 #define SCORED_REPAIRS 200
 #define SCORED_REPAIRS_LARGE_FLEET 32
-#define HELD_NAMED 20 /* refusals for VMs that are on hold or in their cooldown */
+#define ROOM_EFFORT 20000 /* hosts that repair_room_make() may examine for one plan */
+#define HELD_NAMED 20     /* refusals for VMs that are on hold or in their cooldown */
 
 struct repair {
     int vm, to;
@@ -177,11 +180,13 @@ static bool repair(struct enforce *e, bool must)
     struct solve *x = e->x;
     e->must = must;
     bool held = !mark_concerned(e);
+    int64_t budget = ROOM_EFFORT;
     for (int first = 0; !solve_out_of_effort(x);) {
         struct repair best = best_repair(e, &first);
-        if (best.vm == MODEL_NONE)
+        if (best.vm != MODEL_NONE)
+            solve_move_block(x, best.vm, best.to);
+        else if (!must || !repair_room_make(x, e->concerned, &budget))
             break;
-        solve_move_block(x, best.vm, best.to);
         mark_concerned(e);
     }
     return held;

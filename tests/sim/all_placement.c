@@ -132,7 +132,7 @@ static int find_host(const struct all_placement *at, int vm)
 }
 
 /* The VMs that rules keep on one host migrate together, but those of a violated rule migrate one
- * by one (docs/how-to/placement-rules.md). */
+ * by one. */
 uint64_t all_get_group(const struct all_problem *p, const struct all_placement *at, int vm)
 {
     int host = find_host(at, vm);
@@ -277,8 +277,7 @@ bool all_solve(const struct all_problem *p, struct all_placement *ret)
                 *ret = x.result;
             return true;
         }
-        /* A repair makes no room (docs/how-to/placement-rules.md). */
-        if (!x.could_go_deeper || p->broken != NULL)
+        if (!x.could_go_deeper)
             break;
     }
     *p->has_given_up |= x.n_moves_left <= 0;

@@ -3,6 +3,7 @@
  * The judgement follows docs/reference/file-formats.md, and uses none of the planner's code. If it
  * cannot tell that a rule allows a migration, the migration counts as forbidden. */
 #include "tests/sim/all_placement.h"
+#include "tests/sim/all_told.h"
 
 /* ---- drawing ---- */
 
@@ -351,6 +352,12 @@ bool all_rule_can_be_repaired(const struct sim *s, size_t index)
         return false;
     offer_serving_hosts(s, &p, -1);
     p.broken = &p.rules[index];
+    /* A hold or a cooldown keeps a VM from making room, as in an evacuation. */
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        bool is_bystander = !((p.broken->vms | p.broken->rivals) & ALL_BIT(vm));
+        if (is_bystander && (all_may_be_held(s, vm) || s->vm_moved_at[vm] != 0))
+            p.destinations[vm] = 0;
+    }
     return all_solve(&p, NULL);
 }
 

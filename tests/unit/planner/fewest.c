@@ -110,6 +110,30 @@ static void a_wish_for_a_host_is_met_or_told(void **state)
     assert_non_null(strstr(y.r->reason, "of the should rules 1 cannot be kept"));
 }
 
+static void a_repair_moves_the_vms_that_fill_its_host(void **state _unused_)
+{
+    struct small c = plain(3);
+    c.rules[c.n_rules++] = (struct small_rule){.type = RUN_ON, .must = true, .vms = 1, .hosts = 2};
+    c.vm_gib[0] = c.gib[1] = 4;
+    c.home[1] = c.home[2] = 1;
+    _cleanup_(scene_done) struct scene x =
+        plan(&c, (struct planner_problem){.mode = PLANNER_ENFORCE});
+    assert_true(x.r->n_actions == 3 && x.on[1] == 1 && x.r->violations_after == 0);
+    assert_true(is_safe(&x));
+}
+
+static void a_repair_moves_a_vm_that_another_rule_keeps_apart(void **state _unused_)
+{
+    struct small c = plain(2);
+    c.rules[c.n_rules++] = (struct small_rule){.type = RUN_ON, .must = true, .vms = 1, .hosts = 2};
+    c.rules[c.n_rules++] = (struct small_rule){.type = APART, .must = true, .vms = 3};
+    c.home[1] = 1;
+    _cleanup_(scene_done) struct scene x =
+        plan(&c, (struct planner_problem){.mode = PLANNER_ENFORCE});
+    assert_true(x.r->n_actions == 2 && x.on[1] == 1 && x.on[2] == 1);
+    assert_true(x.r->violations_after == 0 && is_safe(&x));
+}
+
 static void a_vm_leaves_with_the_one_it_depends_on(void **state)
 {
     (void)state;
@@ -184,6 +208,8 @@ int main(void)
         cmocka_unit_test(six_replicas_on_three_hosts_end_as_2_2_2),
         cmocka_unit_test(the_checker_lets_a_broken_rule_even_out_and_no_more),
         cmocka_unit_test(a_wish_for_a_host_is_met_or_told),
+        cmocka_unit_test(a_repair_moves_the_vms_that_fill_its_host),
+        cmocka_unit_test(a_repair_moves_a_vm_that_another_rule_keeps_apart),
         cmocka_unit_test(a_vm_leaves_with_the_one_it_depends_on),
         cmocka_unit_test(two_make_way_for_one),
         cmocka_unit_test(relief_takes_the_fewest_unless_the_policy_has_costs),
