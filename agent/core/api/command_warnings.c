@@ -202,6 +202,9 @@ static void check_switch(const struct preview *p)
 
     const Skein__Vote *order = policy_level_find_order(p->c->state, policy, p->now);
     struct order terms;
+    if (order != NULL && text_is(to, "manual") && text_is(policy, ADMIN_DRAIN_POLICY))
+        api_warn(p->warnings, WARNING_ENDS_SHUTDOWN_DRAINS,
+                 "a host's shutdown will stop its VMs instead of migrating them");
     if (digest == NULL || strcmp(to, "on") != 0 || order == NULL)
         return;
     if (policy_level_is_order_of(order, policy, p->now, &terms) && terms.moves_per_hour > 0 &&

@@ -16,6 +16,7 @@
     X(NO_MATCH, "no-match", "check the spelling with: skein vm list -o wide") \
     X(FOREIGN_VERSION, "foreign-version", NULL) \
     X(SUSPENDS_AUTOMATION, "suspends-automation", "to keep it automatic, choose the level auto") \
+    X(ENDS_SHUTDOWN_DRAINS, "ends-shutdown-drains", NULL) \
     X(CANNOT_UNDO, "cannot-undo", NULL) \
     X(POLICIES_PAUSED, "policies-paused", "to end that, run: skein policy resume") \
     X(HOST_DOWN, "host-down", "when it has been repaired, restore it") \

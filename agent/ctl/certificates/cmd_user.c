@@ -10,6 +10,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/finding.h"
+#include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/show/table.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
@@ -392,23 +393,49 @@ static void connect_as(struct job *j, struct context *c)
     }
 }
 
-/* The new key is valid only from the new roster on, so it cannot take anything over earlier. */
-static int restore_high_availability(struct job *j, const struct admin_request *by, struct err *err)
+static int restore_high_availability(struct job *j, const struct signer *signer, struct err *err)
 {
     _cleanup_json_ json_t *ha = NULL;
-    _cleanup_(identity_freep) struct identity *admin = NULL;
     if (cli_call(&j->cli, "/v1/ha?host=-", NULL, &ha, err) < 0)
         return -(int)err->code;
     if (!json_path_equals(ha, "consent.person", j->name))
         return 0;
-    if (authority_open_admin(&j->dir.a, by, &admin, err) < 0)
-        return -(int)err->code;
-    _cleanup_(sign_closep) struct signer *signer =
-        sign_borrow_identity(&j->dir.a.cluster, admin, "signed again with a recovered key");
     _cleanup_json_ json_t *consents = json_pack("[O]", json_at(ha, "consent"));
     if (handover_high_availability(&j->cli, signer, consents, err) < 0)
         return -(int)err->code;
     fputs("enabled high availability again with the new key\n", j->to);
+    return 0;
+}
+
+static int restore_shutdown_drains(struct job *j, const struct signer *signer, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL, *orders = json_array();
+    if (cli_call(&j->cli, "/v1/orders", NULL, &doc, err) < 0)
+        return -(int)err->code;
+    JSON_EACH (order, json_at(doc, "orders"))
+        if (json_path_equals(order, "person", j->name) && order_approves_shutdown_drains(order))
+            json_array_append(orders, order);
+    if (handover_orders(&j->cli, signer, orders, err) < 0)
+        return -(int)err->code;
+    if (json_array_size(orders) > 0)
+        fputs("made drains automatic again with the new key\n", j->to);
+    return 0;
+}
+
+/* The new key is valid only from the new roster on, so it cannot take anything over earlier. */
+static int restore_protection(struct job *j, const struct admin_request *by, struct err *err)
+{
+    _cleanup_(identity_freep) struct identity *admin = NULL;
+    if (authority_open_admin(&j->dir.a, by, &admin, err) < 0)
+        return -(int)err->code;
+    _cleanup_(sign_closep) struct signer *signer =
+        sign_borrow_identity(&j->dir.a.cluster, admin, "signed again with a recovered key");
+    if (restore_high_availability(j, signer, err) < 0)
+        return err_wrap(err, "the key is replaced, but high availability may have stopped (try: "
+                             "skein ha status)");
+    if (restore_shutdown_drains(j, signer, err) < 0)
+        return err_wrap(err, "the key is replaced, but a host's shutdown may stop its VMs (try: "
+                             "skein policy auto maintenance_drain)");
     return 0;
 }
 
@@ -442,9 +469,8 @@ static int run_recover(struct job *j, struct err *err)
     bool has_previewed = j->dir.is_connected;
     if ((rc = publish(j, "replaced the key of", err)) < 0)
         return rc;
-    if (!j->dir.a.waits && !j->lets_end && restore_high_availability(j, &by, err) < 0)
-        return err_wrap(err, "the key is replaced, but high availability may have stopped (try: "
-                             "skein ha status)");
+    if (!j->dir.a.waits && !j->lets_end && restore_protection(j, &by, err) < 0)
+        return -(int)err->code;
     if (has_previewed)
         return 0;
     finding_warn(&j->cli, "SKEIN_HA_INEFFECTIVE", NULL);

@@ -187,19 +187,39 @@ static CLI_COMMAND(
 
 /* ---- remove ---- */
 
+struct remove_args {
+    struct sign_args sign;
+    bool force;
+};
+
+static int check_removal(const struct cli *cli, const char *id, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    if (cli_get(cli, "/v1/orders", &doc, err) < 0)
+        return -(int)err->code;
+    JSON_EACH (order, json_object_get(doc, "orders"))
+        if (starts_with(text_of(order, "digest"), id) && order_check_removal(order, err) < 0)
+            return -(int)err->code;
+    return 0;
+}
+
 static CLI_COMMAND(
-    cmd_order_remove, struct sign_args, sign,
+    cmd_order_remove, struct remove_args, args,
     (.name = "order remove", .formats = CLI_JSON, .min = 1, .max = 1),
     "usage: skein order remove [--key FILE] [--cert FILE] [--reason TEXT] ORDER\n\n"
     "Remove a standing order. The plans that it approved lose their approval and start no further\n"
     "migrations. Requires the approver or admin role.\n\n",
-    SIGNING_OPTIONS(sign), EXAMPLES("  skein order remove 9c1b7d103f2a\n"))
+    OPTION("--force", args.force,
+           "also end the approval of drains, so that a host's shutdown\nstops its VMs"),
+    SIGNING_OPTIONS(args.sign), EXAMPLES("  skein order remove 9c1b7d103f2a\n"))
 {
     int rc;
     if ((rc = cli_id(cli, "a standing order", cli->operands[0])) != 0 ||
-        (rc = sign_check(cli, &sign)) != 0)
+        (rc = sign_check(cli, &args.sign)) != 0)
         return rc;
-    return sign_by_name(cli, &sign, "/v1/orders", "order-remove", "order", NULL);
+    if (!args.force && check_removal(cli, cli->operands[0], err) < 0)
+        return cli_failed(err);
+    return sign_by_name(cli, &args.sign, "/v1/orders", "order-remove", "order", NULL);
 }
 
 int cmd_order(int argc, char **argv)

@@ -48,6 +48,7 @@ static bool is_order_of(const json_t *order, const char *policy)
 /* ---- auto ---- */
 
 struct auto_args {
+    bool force;
     struct sign_args sign;
     struct order_limits limits;
     struct policy_params typed; /* the --param values as typed */
@@ -469,6 +470,9 @@ static int make_manual(const struct cli *cli, const struct auto_args *args,
     JSON_EACH (o, json_object_get(doc, "orders"))
         if (approves_plans_of(o, name))
             json_array_append(ending, o);
+    JSON_EACH (o, ending)
+        if (!args->force && order_check_removal(o, err) < 0)
+            return -(int)err->code;
     /* A policy without a stored version has only its standing orders. */
     if (needs_steps(cli) || (record == NULL && v->name == NULL))
         rc = make_manual_in_steps(cli, signer, record, v, ending, err);
@@ -500,6 +504,8 @@ CLI_COMMAND(
     OPTION("--param NAME=VALUE", args.typed.texts, "first change this parameter (repeatable)"),
     OPTION("--upgrade", args.upgrade,
            "first activate the shipped version, with the stored parameters"),
+    OPTION("--force", args.force,
+           "also end the approval of drains, so that a host's shutdown\nstops its VMs"),
     SIGNED_BY(args.sign),
     EXAMPLES("  skein policy manual --reason \"change freeze\" thermal_relief\n"))
 {

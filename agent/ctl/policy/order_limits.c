@@ -76,3 +76,20 @@ int order_limits_version(const json_t *record, const char *name, const struct po
                        name);
     return policy_version_check(name, params, ret, err);
 }
+
+bool order_approves_shutdown_drains(const json_t *order)
+{
+    if (!json_path_equals(order, "policy", "maintenance_drain"))
+        return false;
+    return json_path_is_true(order, "until_revoked") && number_at(order, "moves_per_hour") > 0;
+}
+
+int order_check_removal(const json_t *order, struct err *err)
+{
+    if (!order_approves_shutdown_drains(order) || text_at(order, "problem") != NULL)
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "nothing was signed, because without standing order %s, a host's shutdown stops "
+                   "its VMs instead of migrating them; to accept that, add --force",
+                   text_of(order, "id"));
+}

@@ -66,7 +66,7 @@ check "hv2 reboots" wait_until 300 rebooted hv2 "$before"
 note "after $((SECONDS - began)) s"
 check "it is up again" wait_until 60 all_up
 check "its ten guests run on elsewhere" all_migrated
-on hv1 skein policy manual --yes maintenance_drain "${key[@]}" # the rolling update must approve its own drains
+on hv1 skein policy manual --yes --force maintenance_drain "${key[@]}" # the rolling update must approve its own drains
 
 # ---- rolled
 declare -A boots

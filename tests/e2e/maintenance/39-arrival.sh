@@ -26,6 +26,8 @@ check "two hosts" sim_of_own --snapshot "$SIM_FOLDER/fleet.json" --voters 1 --ev
 EYE=hv1
 check "know their guest" wait_until 30 guests_known 1
 check "drains need no approval" skein policy auto --yes maintenance_drain $(as admin)
+check "that does not end by accident" prints "shutdown stops its VMs" exits 1 skein policy manual maintenance_drain $(as admin)
+check "nor with its order" prints "add --force" exits 1 skein order remove "$(skein order list -o json | jq -r '.orders[0].id')" $(as admin)
 check "a migration to the empty host is requested" skein migrate web hv2 $(as operator)
 check "over a slow link" sim ctl link hv2 200
 check "and approved" approve_migration

@@ -79,9 +79,13 @@ check "an expired certificate is refused" refused "expired" by admin host list
 check "the admin renews it" by admin user renew
 check "automation continues" wait_until 10 automatic
 
+check "drains are automatic" by admin policy auto maintenance_drain
 rm "$OWN/admin.key" "$PKI/people/admin.key"
 check "a missing key is named" refused "$OWN/admin.key" by admin host list
 check "the identity directory recovers the admin" by admin user recover
+drains_are_automatic() { by admin policy list | has '^maintenance_drain .* auto '; }
+check "drains stay automatic" wait_until 10 drains_are_automatic
+check "and end only by force" wait_until 10 by admin policy manual --force maintenance_drain
 check "the new key signs" wait_until 10 by admin policy auto thermal_relief
 check "the old key is refused" refused "not in the roster" by admin host list --tls-cert "$PEOPLE/admin.pem" --tls-key "$PEOPLE/admin.key"
 audited() { EYE=$1 skein audit list -o json | has roster.recovered; }
