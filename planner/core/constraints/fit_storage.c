@@ -229,3 +229,29 @@ enum fit_code fit_check_storage(const struct model *m, const struct model_vm *vm
     }
     return FIT_OK;
 }
+
+static int64_t growth_in_pool_mib(const struct model_vm *vm, const struct model_host *h,
+                                  const struct model_storage *pool)
+{
+    int64_t mib = 0;
+    for (const struct model_file *file = vm->files; file < vm->files + vm->n_files; file++)
+        if (file->growth_mib > 0 && fit_files_find_pool(file, h) == pool)
+            mib = sat_add(mib, file->growth_mib);
+    return mib;
+}
+
+enum fit_code fit_check_copy_headroom(const struct model *m, const struct model_vm *vm,
+                                      const struct model_host *h, struct fit_refusal *ret)
+{
+    for (const struct model_storage *pool = h->storage; pool < h->storage + h->n_storage; pool++) {
+        int64_t mib = copied_into_mib(vm, h, pool), growth_mib = growth_in_pool_mib(vm, h, pool);
+        if (mib == 0)
+            continue;
+        for (int i = 0; i < h->n_vms; i++)
+            growth_mib = sat_add(growth_mib, growth_in_pool_mib(&m->vms[h->vms[i]], h, pool));
+        int64_t usable = sat_sub(pool->free_mib, storage_headroom_mib(pool->total_mib, growth_mib));
+        if (mib > usable)
+            return fit_refuse_copy_space(vm_label(vm), h->name, mib, usable, ret);
+    }
+    return FIT_OK;
+}

@@ -16,6 +16,9 @@ enum fit_code fit_check_local_disk(const struct model *m, const struct model_vm 
 /* Checks that h's pools have space for this VM's copies alone. A search counts the space itself. */
 enum fit_code fit_check_copy_space(const struct model *m, const struct model_vm *vm,
                                    const struct model_host *h, struct fit_refusal *ret);
+/* The same, but the copies must also leave the headroom for thin disks (storage_rule.h). */
+enum fit_code fit_check_copy_headroom(const struct model *m, const struct model_vm *vm,
+                                      const struct model_host *h, struct fit_refusal *ret);
 
 /* Like fit_mount(), but with the server's address instead of its name, if that is known. */
 const char *fit_storage_get_address(const struct model_host *h, const char *storage);

@@ -2,6 +2,7 @@
 
 #include "planner/core/constraints/fit_files.h"
 #include "planner/core/model/storage_rule.h"
+#include "proto/base/texts.h"
 #include "proto/base/units.h"
 #include "proto/base/util.h"
 
@@ -60,10 +61,15 @@ static void add_growth(struct lower *l, const struct model_vm *vm)
     }
 }
 
-/* Relief ends a shortage that exists now, so it may use the space that guests may need later. */
 static bool keeps_headroom(const struct lower *l)
 {
-    return l->m->is_automatic && l->p->mode != PLANNER_RELIEVE && l->p->mode != PLANNER_RESTART;
+    if (l->p->mode == PLANNER_RESTART)
+        return false;
+    /* Only a cooling failure lifts the rules for automatic work from a thermal policy. */
+    if (text_is(l->p->job_class, "thermal") && !l->m->is_automatic)
+        return false;
+    /* A user has asked for this copy, or the disk returns to where it was. */
+    return l->p->mode != PLANNER_MOVES || l->m->is_automatic;
 }
 
 void lower_add_storage_pool_resources(struct lower *l)

@@ -10,8 +10,9 @@
 
 /* Adds a resource for each pool, from index l->first_pool. l->disk_kinds must be filled first. */
 void lower_add_storage_pool_resources(struct lower *l);
-/* Returns the space that the plan may take from a pool of this resource. Plans that only optimise
- * leave headroom for thin disks, and all others leave the reserve (storage_rule.h). */
+/* Returns the space that the plan may take from a pool of this resource. A user's migration, a
+ * return and an emergency leave the reserve, and all other plans leave headroom for thin disks
+ * (storage_rule.h). */
 int64_t lower_get_usable_space_mib(const struct lower *l, const struct model_storage *pool,
                                    int resource);
 /* Moves the VM's demand from LOWER_DISK to the pools. */

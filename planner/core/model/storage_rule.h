@@ -60,9 +60,10 @@ bool storage_local_allows_copy(enum storage_local rule, const struct storage_job
 
 /* Returns the space that a copy must leave free. A negative size is unknown. */
 int64_t storage_reserve_mib(int64_t total_mib);
-/* Returns the space that a copy leaves free if its VM could also stay: the reserve, or more if the
- * pool's thin disks can grow by more. Few guests fill their disks and most pools are overcommitted,
- * so this is at most three reserves. A pool with less space is reported as filling up. */
+/* Returns the space that a copy leaves free if Skein has chosen the pool: the reserve, or more if
+ * the pool's thin disks can grow by more. Few guests fill their disks and most pools are
+ * overcommitted, so this is at most three reserves. A pool with less space is reported as filling
+ * up. */
 int64_t storage_headroom_mib(int64_t total_mib, int64_t growth_mib);
 /* Returns the space that copies may take from a pool, which is 0 if its free space is unknown. */
 int64_t storage_usable_mib(int64_t free_mib, int64_t total_mib);

@@ -1,6 +1,7 @@
 /* shut_off.c - chooses new hosts for shut-off VMs, which take no capacity except for the space
  * of their local files, and need no search. */
 #include "planner/core/constraints/drawbacks.h"
+#include "planner/core/constraints/fit_storage.h"
 #include "planner/core/model/kept_copies.h"
 #include "planner/core/model/storage_rule.h"
 #include "planner/core/plan/applied.h"
@@ -115,7 +116,9 @@ static bool fits(const struct model *m, int vm, struct destination *to, struct f
     if (fit_offline(m, vm, to->host, false, why) == FIT_OK)
         return true;
     to->copies = may_copy_files(m, &m->vms[vm]);
-    return to->copies && fit_offline(m, vm, to->host, true, why) == FIT_OK;
+    if (!to->copies || fit_offline(m, vm, to->host, true, why) != FIT_OK)
+        return false;
+    return fit_check_copy_headroom(m, &m->vms[vm], &m->hosts[to->host], why) == FIT_OK;
 }
 
 /* Why the hosts refuse one VM. Each reason is a way to let the VM move. */

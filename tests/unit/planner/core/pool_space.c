@@ -1,5 +1,6 @@
 /* A copy leaves a reserve in its pool, and prefers a pool in which thin disks can grow. */
 #include "planner/core/constraints/fit.h"
+#include "planner/core/constraints/fit_storage.h"
 #include "planner/core/model/storage_rule.h"
 #include "planner/core/planner.h"
 #include "tests/lib/test.h"
@@ -47,8 +48,8 @@ static int drain(int idle_free_mib, int growth_mib)
     return r->actions[0].to;
 }
 
-/* Returns the number of moves with which a policy empties the source into the idle host. */
-static int empty_by_policy(int idle_free_mib, int growth_mib)
+/* Returns the number of moves that empty the source into the idle host. */
+static int empty_source(const char *class, int idle_free_mib, int growth_mib)
 {
     struct err err;
     int source = SOURCE;
@@ -59,8 +60,9 @@ static int empty_by_policy(int idle_free_mib, int growth_mib)
                                       .copy_storage = true,
                                       .sources = &source,
                                       .n_sources = 1,
+                                      .job_class = class,
                                       .destination = (const bool[]){false, true, false}};
-    m->is_automatic = true;
+    m->storage_local = STORAGE_LOCAL_ALWAYS;
     assert_ok(planner_run(&p, &r, &err), &err);
     if (r->n_actions == 0)
         assert_string_equal(r->refusals[0].code, "STORAGE_SPACE");
@@ -89,13 +91,22 @@ static void a_drain_prefers_space_for_growth(void **state _unused_)
     assert_int_equal(drain(200, 2000), BUSY); /* neither pool suffices, but this one comes closer */
 }
 
-static void a_policy_keeps_headroom_for_thin_disks(void **state _unused_)
+static void only_an_emergency_takes_the_headroom_of_thin_disks(void **state _unused_)
 {
-    assert_int_equal(empty_by_policy(150, 0), 1);
-    assert_int_equal(empty_by_policy(180, 80), 1);
-    assert_int_equal(empty_by_policy(179, 80), 0);
-    assert_int_equal(empty_by_policy(250, 5000), 1); /* far more than any pool has */
-    assert_int_equal(empty_by_policy(249, 5000), 0);
+    assert_int_equal(empty_source("drain", 150, 0), 1);
+    assert_int_equal(empty_source("drain", 180, 80), 1);
+    assert_int_equal(empty_source("drain", 179, 80), 0);
+    assert_int_equal(empty_source("drain", 250, 5000), 1); /* far more than any pool has */
+    assert_int_equal(empty_source("drain", 249, 5000), 0);
+    assert_int_equal(empty_source("thermal", 150, 5000), 1);
+}
+
+static void a_drained_shut_off_vm_leaves_the_headroom(void **state _unused_)
+{
+    _cleanup_(model_freep) struct model *m = make_model("stopped", 179, 80);
+    assert_int_equal(fit_check_copy_headroom(m, &m->vms[0], &m->hosts[BUSY], NULL), FIT_OK);
+    assert_int_equal(fit_check_copy_headroom(m, &m->vms[0], &m->hosts[IDLE], NULL),
+                     FIT_STORAGE_SPACE);
 }
 
 static void an_offline_copy_keeps_the_reserve(void **state _unused_)
@@ -112,7 +123,8 @@ int main(void)
         cmocka_unit_test(the_reserve_is_five_percent_up_to_a_limit),
         cmocka_unit_test(a_drain_keeps_the_reserve),
         cmocka_unit_test(a_drain_prefers_space_for_growth),
-        cmocka_unit_test(a_policy_keeps_headroom_for_thin_disks),
+        cmocka_unit_test(only_an_emergency_takes_the_headroom_of_thin_disks),
+        cmocka_unit_test(a_drained_shut_off_vm_leaves_the_headroom),
         cmocka_unit_test(an_offline_copy_keeps_the_reserve),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
