@@ -286,13 +286,16 @@ enum refusal_by {
     X(SETTING_DIFFERS, OF_MOVE, FINAL, BY_ALL,                                                     \
       "a setting of qemu.conf that the VM depends on differs on the destination",                  \
       "make the setting equal on both hosts, and restart libvirt")                                 \
-    X(FORWARDING_DELAY, OF_MOVE, PASSES, BY_PLANNER | PASSED_ON,                                   \
+    X(FORWARDING_DELAY, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                    \
       "spanning tree on the destination's bridge keeps an arriving guest unreachable",             \
       "turn spanning tree off (nmcli connection modify BRIDGE bridge.stp no), or set the forward " \
       "delay to 2 seconds")                                                                        \
-    X(HOOKS_DIFFER, OF_MOVE, PASSES, BY_PLANNER | PASSED_ON,                                       \
+    X(HOOKS_DIFFER, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                        \
       "a libvirt hook of the source is missing or different on the destination",                   \
       "install the same hooks on both hosts, and reload libvirt")                                  \
+    X(FILE_ATTRIBUTES, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                     \
+      "the copy of a file would lose its owner, group or ACL",                                     \
+      "make the accounts and settings of both hosts equal, or use --accept-loss file-attributes")  \
     X(MEDIUM, OF_MOVE, FINAL, BY_ALL,                                                              \
       "a medium in one of the VM's drives is missing on the destination", "eject the medium")      \
     X(FILE, OF_MOVE, FINAL, BY_ALL, "a file that the VM uses is missing on the destination",       \

@@ -72,8 +72,8 @@ static void check_hook(const struct api_context *c, const char *name, json_t *ow
     _cleanup_(freep) char *more = n > 1 ? xasprintf(" and %zu more", n - 1) : xstrdup("");
     api_add_finding(
         health, CHECK_HOOK_MISSING, name,
-        json_sprintf("the libvirt hook %s of %s is missing on %s%s, so drains move VMs there "
-                     "only as a last resort",
+        json_sprintf("the libvirt hook %s of %s is missing on %s%s, so VMs that may need it "
+                     "cannot migrate there",
                      name, json_object_iter_key(json_object_iter(owners)), first, more));
 }
 

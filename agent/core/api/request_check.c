@@ -196,6 +196,10 @@ int api_check_request(const struct api_context *c, const struct gate_vote *vote,
         state_require_cluster_version(c->state, CLUSTER_VERSION_0_8, "--accept-loss host-devices",
                                       err) < 0)
         return -(int)err->code;
+    if (inventory_has(how.accepted, ITEM_FILE_ATTRIBUTES) &&
+        state_require_cluster_version(c->state, CLUSTER_VERSION_0_8,
+                                      "--accept-loss file-attributes", err) < 0)
+        return -(int)err->code;
     if (check_no_backup(vm, err) < 0)
         return -(int)err->code;
     if (how.mode == MIGRATE_STORAGE)

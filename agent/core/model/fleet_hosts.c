@@ -153,6 +153,8 @@ void fleet_add_host(struct fleet_model *fleet, const struct view_host *host,
     const Skein__HostAdmin *order = order_for(host, state);
     if (order != NULL && order->state == SKEIN__HOST_STATE__HOST_DRAINING)
         h->drain_fallback = reported_text(order->fallback);
+    if (host->summary != NULL && host->summary->shuts_down)
+        h->shuts_down = TRI_YES;
 
     const Skein__HostDetail *stored = report_before_standby(host, state);
     const struct view_host unseen = {.name = host->name};

@@ -53,6 +53,13 @@ static void read_emulators(Skein__HostCapability *cap, const struct caps_xml *c,
     }
 }
 
+static void read_microcode(Skein__HostCapability *cap, node_t cpu)
+{
+    _cleanup_(freep) char *version = xml_clean_attr(xml_child(cpu, "microcode"), "version");
+    if (version != NULL)
+        xml_add_host_feature(cap, "microcode", version);
+}
+
 /* A processor that can scale its time stamp counter takes any guest, and one that does not say is
  * let try (qemuProcessStartValidateTSC). */
 static void read_clock(Skein__HostCapability *cap, node_t cpu)
@@ -140,6 +147,7 @@ int caps_xml_parse(const char *text, uint32_t page_kib, Skein__HostCapability *c
     read_guest(cap, &c, root);
     read_emulators(cap, &c, root);
     read_clock(cap, cpu);
+    read_microcode(cap, cpu);
     read_account(cap, xml_child(root, "host"));
     read_cells(cap, root, page_kib);
     *ret = c;

@@ -6,12 +6,14 @@
 #include "planner/core/model/libvirt_hook.h"
 #include "planner/core/model/network.h"
 #include "proto/base/format.h"
+#include "proto/base/texts.h"
 #include "proto/base/units.h"
 #include "proto/base/util.h"
 
 /* A missing hook can cut a guest off, whereas a failed migration only costs time. */
 enum {
     RANK_HOOK_DIFFERS = 1,
+    RANK_CPU_BEHAVIOUR = 1,
     RANK_POOL_OVERCOMMITTED = 1,
     RANK_POOL_TIGHT = 2, /* see TIGHT_POOL_FACTOR */
     RANK_FAILURE = 2,    /* for each one, so that a drain tries all hosts in turn */
@@ -21,8 +23,6 @@ enum {
     RANK_HOOK_MISSING = 5,
     FAILURES_COUNTED = 8
 };
-
-#define NEIGHBOURS_COMPARED 16 /* on each side, to avoid a quadratic cost in a large fleet */
 
 /* A pool is tight if its thin disks can grow by this many times its usable space. Few guests fill
  * their disks, so a pool that is only a little overcommitted is much safer. */
@@ -49,53 +49,19 @@ __attribute__((format(printf, 4, 5))) static void add(struct review *r, int rank
     r->found(r->arg, code, text);
 }
 
-static int get_name_length(const char *hook)
-{
-    const char *digest = strrchr(hook, ' ');
-    return digest != NULL ? (int)(digest - hook) : (int)strlen(hook);
-}
-
-static bool has_hook_of_same_name(const struct model_host *host, const char *hook)
-{
-    int length = get_name_length(hook);
-    for (int i = 0; i < host->hooks.n; i++) {
-        const char *own = host->hooks.items[i];
-        if (get_name_length(own) == length && strncmp(own, hook, (size_t)length) == 0)
-            return true;
-    }
-    return false;
-}
-
-/* A hook that only one host has is for that host, and must not keep its VMs there for ever. */
-static bool is_common_hook(const struct review *r, const char *hook)
-{
-    int source = r->vm->host, last = MIN(source + NEIGHBOURS_COMPARED, r->m->n_hosts - 1);
-    for (int h = MAX(source - NEIGHBOURS_COMPARED, 0); h <= last; h++)
-        if (h != source && has_hook_of_same_name(&r->m->hosts[h], hook))
-            return true;
-    return false;
-}
-
-static bool may_connect_guests(const struct review *r, const char *hook)
-{
-    return strstr(hook, LIBVIRT_HOOK_NO_NETWORK) == NULL && is_common_hook(r, hook);
-}
-
+/* A script often contains its host's name or address, so a VM that could stay ignores that. */
 static void review_hooks(struct review *r)
 {
-    for (int i = 0; i < r->from->hooks.n && r->to->hooks.known; i++) {
+    for (int i = 0; i < r->from->hooks.n && r->to->hooks.known && r->must_leave; i++) {
         const char *hook = r->from->hooks.items[i];
-        if (model_list_has(&r->to->hooks, hook))
-            continue;
-        bool is_missing = !has_hook_of_same_name(r->to, hook);
-        if (is_missing && (r->must_leave || may_connect_guests(r, hook)))
-            add(r, RANK_HOOK_MISSING, FIT_HOOKS_DIFFER,
-                "%s lacks the libvirt hook %.*s of %s, which the guest's network may need",
-                r->to->name, get_name_length(hook), hook, r->from->name);
-        else if (r->must_leave) /* a script often contains its host's name or address */
+        int length = libvirt_hook_get_name_length(hook);
+        if (libvirt_hook_is_missing(r->to, hook))
+            add(r, RANK_HOOK_MISSING, FIT_HOOKS_DIFFER, "%s lacks the libvirt hook %.*s of %s",
+                r->to->name, length, hook, r->from->name);
+        else if (!model_list_has(&r->to->hooks, hook))
             add(r, RANK_HOOK_DIFFERS, FIT_HOOKS_DIFFER,
-                "the libvirt hook %.*s differs between %s and %s", get_name_length(hook), hook,
-                r->from->name, r->to->name);
+                "the libvirt hook %.*s differs between %s and %s", length, hook, r->from->name,
+                r->to->name);
     }
 }
 
@@ -153,6 +119,38 @@ static void review_bridges(struct review *r)
     }
 }
 
+static bool sees_host_cpu(const struct model_vm *vm)
+{
+    return text_is(vm->cpu_model, "host-passthrough") || text_is(vm->cpu_model, "maximum");
+}
+
+static const char *find_microcode(const struct model_host *host)
+{
+    for (int i = 0; i < host->offers.n; i++)
+        if (starts_with(host->offers.items[i], "microcode:"))
+            return host->offers.items[i];
+    return NULL;
+}
+
+static bool are_different(const char *a, const char *b)
+{
+    return a != NULL && b != NULL && a != b; /* interned */
+}
+
+/* libvirt's manual warns of a hang or a crash unless both versions are identical. The CPU's
+ * features are a requirement (processor.h), but they do not show every difference. */
+static void review_passthrough(struct review *r)
+{
+    if (!sees_host_cpu(r->vm) || !vm_can_migrate_live(r->vm))
+        return;
+    bool has_other_qemu = are_different(r->from->qemu, r->to->qemu);
+    if (has_other_qemu || are_different(find_microcode(r->from), find_microcode(r->to)))
+        add(r, RANK_CPU_BEHAVIOUR, FIT_CPU_MODEL,
+            "%s and %s have different %s versions, which can crash a guest that has its host's CPU "
+            "(host-passthrough)",
+            r->from->name, r->to->name, has_other_qemu ? "QEMU" : "microcode");
+}
+
 static void review_failures(struct review *r)
 {
     int64_t n = r->to->failed_arrivals;
@@ -194,7 +192,7 @@ static bool review_pool(struct review *r, const struct model_file *file)
     return true;
 }
 
-/* Overcommitted pools are common, so balancing and consolidation only keep a headroom
+/* Overcommitted pools are common, so a plan only has to keep a headroom
  * (lower_pools.h). */
 static void review_growth(struct review *r)
 {
@@ -216,8 +214,10 @@ static int review(struct review r)
     if (is_migration && r.to->may_not_receive != NULL)
         add(&r, RANK_DOUBT, FIT_MAY_NOT_RECEIVE, "migrations to %s may fail: %s", r.to->name,
             r.to->may_not_receive);
-    if (is_migration)
+    if (is_migration) {
         review_bridges(&r);
+        review_passthrough(&r);
+    }
     review_hooks(&r);
     review_pins(&r);
     review_growth(&r);
@@ -264,8 +264,25 @@ enum fit_code drawbacks_check_optional_move(const struct model *m, int vm, int h
     return why.code;
 }
 
+static bool has_mixed_versions(const struct model *m)
+{
+    const char *qemu = NULL, *microcode = NULL;
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
+        const char *own = find_microcode(h);
+        if (are_different(qemu, h->qemu) || are_different(microcode, own))
+            return true;
+        qemu = qemu != NULL ? qemu : h->qemu;
+        microcode = microcode != NULL ? microcode : own;
+    }
+    return false;
+}
+
 bool drawbacks_are_possible(const struct model *m)
 {
+    int n_compared = has_mixed_versions(m) ? m->n_vms : 0;
+    for (int v = 0; v < n_compared; v++)
+        if (sees_host_cpu(&m->vms[v]))
+            return true;
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
         if (h->hooks.n > 0 || h->may_not_receive != NULL || h->failed_arrivals > 0)
             return true;

@@ -1,14 +1,15 @@
 /* drawbacks.h - reasons to prefer another destination. Pure.
  *
  * The VM may well run there, so only balancing and consolidation refuse the host. Other searches
- * avoid it, and a plan that still uses it says so.
+ * avoid it, and a plan that still uses it says so. What would cut a migrating guest off is refused
+ * (fit_network.h), and is ranked here only for the cases that remain.
  *
  *   drawback                                     counts for
- *   a common hook for networks is missing        all moves and restarts
  *   another VM has one of its dedicated CPUs     all moves and restarts
  *   libvirt is set to reject the other hosts     all migrations
  *   spanning tree blocks a new port for long     all migrations of running VMs
- *   any other difference in hooks                VMs that must leave their host
+ *   another QEMU or microcode version            all live migrations with host-passthrough
+ *   a hook is missing or differs                 VMs that must leave their host
  *   shared CPUs, if they are already shared      VMs that must leave their host
  *   thin disks could outgrow the pool            VMs that must leave their host
  *   the last migrations to the host have failed  VMs that must migrate */

@@ -1,9 +1,11 @@
 /* file_changes.h - how the copies of a VM's files will differ from their originals. Pure.
  *
- * The source reports the needs below, which every host meets. A plan states what they predict. */
+ * The source reports the needs below, which every host meets. A migration that would lose an owner,
+ * a group or an ACL is refused unless its request accepts that. A plan states all differences. */
 #ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_FILE_CHANGES_H
 #define SKEIN_PLANNER_CORE_CONSTRAINTS_FILE_CHANGES_H
 
+#include "planner/core/constraints/fit_sites.h"
 #include "planner/core/model/migration.h"
 #include "planner/core/model/model.h"
 
@@ -20,22 +22,19 @@
 #define NEED_STATIC_OWNER "owner"
 /* "change@vda:WHAT" changes on every host. */
 #define NEED_CHANGE "change"
-#define CHANGE_HIDDEN_OWNER "hidden-owner"
+#define CHANGE_UNREADABLE_OWNER "unreadable-owner"
 #define CHANGE_REMEMBERED_OWNER "remembered-owner" /* only where libvirt restores no owner */
 #define CHANGE_SYMBOLIC_LINK "symbolic-link"
 #define CHANGE_OVERLAY "overlay" /* only in a full copy of a running VM */
-#define CHANGE_PREALLOCATION "preallocation"
-#define CHANGE_RAW_PREALLOCATION "raw-preallocation" /* only with a QEMU that punches holes */
-#define CHANGE_GROWN "grown" /* the file is larger than the disk that the guest sees */
+#define CHANGE_GROWN "grown"     /* the file is larger than the disk that the guest sees */
 #define CHANGE_NVRAM_ACCESS "nvram-access"
 
-#define FILE_CHANGES_OF_POOL_MOVE                                                                  \
-    "the new file is not preallocated, and gets the old file's owner, group, mode and ACL only "   \
-    "if the pool lets root set them, unlike NFS with root_squash"
+/* Refuses a migration whose copies would lose an owner, a group or an ACL. */
+enum fit_code file_changes_check(const struct fit_crossing *x, struct fit_refusal *ret);
 
 /* Returns what a migration to the host changes because of this need, or NULL. The text does not
  * name the VM, so that VMs can share it. The caller frees it. */
-char *file_changes_describe(const struct model_need *need, const struct model_host *to,
-                            enum migrate_storage copy);
+char *file_changes_describe(const struct model_need *need, const struct model_host *from,
+                            const struct model_host *to, enum migrate_storage copy);
 
 #endif

@@ -1,4 +1,5 @@
 #include "planner/core/constraints/fit.h"
+#include "planner/core/constraints/file_changes.h"
 #include "planner/core/constraints/fit_defects.h"
 #include "planner/core/constraints/fit_files.h"
 #include "planner/core/constraints/fit_network.h"
@@ -98,6 +99,7 @@ void fit_accept_losses(struct model_vm *vm, inventory_set accepted)
             vm->needs[kept++] = vm->needs[i];
     vm->n_needs = kept;
     vm->accepts_network_loss = inventory_has(accepted, ITEM_NETWORKS);
+    vm->accepts_attribute_loss = inventory_has(accepted, ITEM_FILE_ATTRIBUTES);
     fit_files_drop_user_waived_checks(vm, accepted);
 }
 
@@ -715,10 +717,15 @@ enum fit_code fit_compatible(const struct model *m, int vm, int host, bool copy_
                              struct fit_refusal *ret)
 {
     const struct model_vm *v = &m->vms[vm];
+    const struct fit_crossing x = {m, v, &m->hosts[v->host], &m->hosts[host], copy_storage};
     enum fit_code c = fit_within(m, vm, v->host, host, copy_storage, v->reach, ret);
     if (c == FIT_OK)
-        c = check_reception(v, &m->hosts[v->host], &m->hosts[host], ret);
-    if (c == FIT_OK && fit_has_local_disk(v, &m->hosts[v->host]) && !v->carried)
+        c = check_reception(v, x.from, x.to, ret);
+    if (c == FIT_OK)
+        c = fit_network_check_arrival(&x, ret);
+    if (c == FIT_OK)
+        c = file_changes_check(&x, ret);
+    if (c == FIT_OK && fit_has_local_disk(v, x.from) && !v->carried)
         c = fit_defects_check_copy(m, v, v->host, ret);
     return c == FIT_OK ? fit_defects_check(m, v, v->host, host, ret) : c;
 }

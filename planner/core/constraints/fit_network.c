@@ -9,6 +9,7 @@
  *   absent (a start)     uplink none                     NO_UPLINK if most hosts have one */
 #include "planner/core/constraints/fit_network.h"
 
+#include "planner/core/model/libvirt_hook.h"
 #include "planner/core/model/network.h"
 #include "proto/base/texts.h"
 
@@ -125,4 +126,64 @@ enum fit_code fit_network_check(const struct fit_crossing *x, struct fit_refusal
         code = check_network(x, name, is_mapped ? mapped : NULL, ret);
     }
     return code;
+}
+
+/* ---- migrations only ---- */
+
+static enum fit_code check_hooks(const struct fit_crossing *x, struct fit_refusal *ret)
+{
+    for (int i = 0; i < x->from->hooks.n; i++) {
+        const char *hook = x->from->hooks.items[i];
+        if (!libvirt_hook_may_configure_network(hook) || !libvirt_hook_is_missing(x->to, hook))
+            continue;
+        int length = libvirt_hook_get_name_length(hook);
+        fit_refuse(ret, FIT_HOOKS_DIFFER,
+                   "%s lacks the libvirt hook %.*s of %s, which the network of %s may need",
+                   x->to->name, length, hook, x->from->name, vm_label(x->vm));
+        return fit_relax(ret, FIT_HOOKS_DIFFER, NULL, QUANTITY_UNKNOWN, NULL,
+                         "install /etc/libvirt/hooks/%.*s on %s (a script that does nothing, if no "
+                         "guest needs it), or use skein migrate --accept-loss networks",
+                         length, hook, x->to->name);
+    }
+    return FIT_OK;
+}
+
+bool fit_network_accepts_delay(const struct model *m, const struct model_host *from,
+                               const char *network)
+{
+    /* The delay ends by itself, and is shorter than a stop with the host. */
+    return from->shuts_down == TRI_YES || network_is_movable(m, network);
+}
+
+static enum fit_code check_forwarding(const struct fit_crossing *x, struct fit_refusal *ret)
+{
+    for (int i = 0; i < x->vm->networks.n; i++) {
+        const struct model_network *there = network_find(x->to, x->vm->networks.items[i]);
+        if (there == NULL || there->blocked_s <= NETWORK_BLOCKED_TOLERATED_S)
+            continue;
+        if (fit_network_accepts_delay(x->m, x->from, there->name))
+            continue;
+        fit_refuse(ret, FIT_FORWARDING_DELAY,
+                   "spanning tree (STP) on network %s of %s would keep %s unreachable for up to "
+                   "%d s",
+                   there->name, x->to->name, vm_label(x->vm), (int)there->blocked_s);
+        return fit_relax(ret, FIT_FORWARDING_DELAY, "network", QUANTITY_UNKNOWN, there->name,
+                         "turn it off on %s (nmcli connection modify BRIDGE bridge.stp no), add %s "
+                         "to the setting " NETWORK_MOVABLE_KEY
+                         ", or use skein migrate --accept-loss networks",
+                         x->to->name, there->name);
+    }
+    return FIT_OK;
+}
+
+enum fit_code fit_network_check_arrival(const struct fit_crossing *x, struct fit_refusal *ret)
+{
+    if (fit_network_source_is_absent(x->from) || x->vm->networks.n == 0)
+        return FIT_OK;
+    if (x->vm->accepts_network_loss || x->vm->carried) /* a manager connects its VMs itself */
+        return FIT_OK;
+    enum fit_code code = check_hooks(x, ret);
+    if (code != FIT_OK || x->vm->state != VM_RUNNING)
+        return code;
+    return check_forwarding(x, ret);
 }

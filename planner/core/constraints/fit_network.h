@@ -14,4 +14,12 @@ static inline bool fit_network_source_is_absent(const struct model_host *from)
 /* Refuses a destination on which the guest would be cut off. */
 enum fit_code fit_network_check(const struct fit_crossing *x, struct fit_refusal *ret);
 
+/* Refuses a migration to a host that lacks a hook for networks, or whose bridge blocks a new port.
+ * A restart after a failure is not refused, because the guest is down otherwise. */
+enum fit_code fit_network_check_arrival(const struct fit_crossing *x, struct fit_refusal *ret);
+
+/* Returns true if the guest may wait for a bridge port of this network to forward its packets. */
+bool fit_network_accepts_delay(const struct model *m, const struct model_host *from,
+                               const char *network);
+
 #endif

@@ -46,13 +46,16 @@ static void add_file(struct class_key *key, const struct model_vm *vm,
     add_number(key, file->needs_holes);
 }
 
-/* Adds what fit_network_check() reads of the VM and its source. */
+/* Adds what the checks in fit_network.h read of the VM and its source. */
 static void add_connectivity(struct class_key *key, const struct model_vm *vm,
                              const struct model_host *from)
 {
     if (vm->networks.n == 0)
         return;
     add_number(key, vm->accepts_network_loss);
+    add_number(key, vm->state == VM_RUNNING);
+    add_number(key, from->shuts_down);
+    add_strings(key, &from->hooks);
     for (int i = 0; i < vm->networks.n; i++) {
         const struct model_network *network = network_find(from, vm->networks.items[i]);
         if (network == NULL)
@@ -103,6 +106,7 @@ static void shape_key(const struct lower *l, int v, struct class_key *b)
                          vm->numa_nodes,
                          vm->reach,
                          vm->carried,
+                         vm->accepts_attribute_loss,
                          vm->cpu_model != NULL ? from->cpu_class : MODEL_NONE,
                          vm->cpu_without.known ? l->m->hosts[vm->home].cpu_class : MODEL_NONE,
                          wide ? MIN(at_home, sat_mul(vm->vcpus, 1000)) : 0};

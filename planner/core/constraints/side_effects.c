@@ -162,8 +162,8 @@ static void add_file_changes(json_t *doc, const struct model *m, const struct pl
 {
     const struct model_vm *vm = &m->vms[a->vm];
     for (int i = 0; i < vm->n_needs; i++) {
-        _cleanup_(freep) char *text =
-            file_changes_describe(&vm->needs[i], &m->hosts[a->to], a->how.storage);
+        _cleanup_(freep) char *text = file_changes_describe(&vm->needs[i], &m->hosts[a->from],
+                                                            &m->hosts[a->to], a->how.storage);
         if (text != NULL)
             add_caution(doc, vm, text);
     }
@@ -195,8 +195,6 @@ void side_effects_put_cautions(json_t *doc, const struct model *m, const struct 
         }
         if (a->type == PLAN_MIGRATE && m->vms[a->vm].carried)
             add_manager(doc, &m->vms[a->vm]);
-        if (a->type == PLAN_COPY_STORAGE)
-            add_caution(doc, &m->vms[a->vm], FILE_CHANGES_OF_POOL_MOVE);
     }
 }
 

@@ -205,12 +205,13 @@ enum inventory_handling {
       "The file system must not be mounted read-only.")                                            \
     X(FORWARDING, "forwarding", "A bridge port that forwards the guest's packets at once",         \
       VERIFIED, VERIFIED, NONE, NONE, FORWARDING_DELAY, false, "-",                                \
-      "If spanning tree blocks a new port for more than 4 seconds, balancing and consolidation "   \
-      "do not use the host. Other plans avoid it, and warn if they use it.")                       \
+      "Spanning tree must not block a new port for more than 4 seconds, unless the network is in " \
+      "network.movable or the request has --accept-loss networks.")                                \
     X(FILE_ATTRIBUTES, "file-attributes",                                                          \
       "The owner, group, mode, ACL and preallocation of files that are copied", SKEIN, SKEIN,      \
-      SKEIN, LIBVIRT, OK, false, "-",                                                              \
-      "Users and groups are mapped by name. The plan warns of whatever changes.")                  \
+      SKEIN, SKEIN, FILE_ATTRIBUTES, true, "-",                                                    \
+      "Users and groups are mapped by name. A copy that would lose its owner, group or ACL is "    \
+      "refused.")                                                                                  \
     X(HOST_DEVICES, "host-devices",                                                                \
       "An optional USB device, a serial or parallel port, or a smart card reader of the host "     \
       "that "                                                                                      \

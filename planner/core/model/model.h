@@ -206,6 +206,7 @@ struct model_host {
     const char *host_uuid, *lock_manager; /* as libvirt has them; NULL: unknown */
     struct model_strings saved_images;    /* names of VMs that have a managed save image here */
 
+    enum tri shuts_down;                     /* its VMs stop unless they leave */
     const char *cannot_receive;              /* why every migration to it fails, or NULL */
     const char *may_not_receive;             /* why migrations to it probably fail, or NULL */
     int64_t failed_arrivals;                 /* recent migrations to it that failed in a row */
@@ -291,7 +292,8 @@ struct model_vm {
     int n_kept_copies;
     struct model_strings copy_refusals; /* "HOST CODE: MESSAGE"; HOST "*" means every host */
     struct model_strings networks;
-    bool accepts_network_loss; /* the request has --accept-loss networks */
+    bool accepts_network_loss;   /* the request has --accept-loss networks */
+    bool accepts_attribute_loss; /* or --accept-loss file-attributes */
     const char *machine, *cpu_model;
     struct model_strings cpu_features;
     struct model_strings cpu_without; /* what its host's processor has and it was started without */

@@ -266,6 +266,7 @@ static const struct field host_fields[] = {
     {"host_uuid", FIELD_STRING, HOST(host_uuid), NULL},
     {"lock_manager", FIELD_STRING, HOST(lock_manager), NULL},
     {"saved_images", FIELD_STRINGS, HOST(saved_images), NULL},
+    {"shuts_down", FIELD_BOOL, HOST(shuts_down), NULL},
     {"cannot_receive", FIELD_STRING, HOST(cannot_receive), NULL},
     {"may_not_receive", FIELD_STRING, HOST(may_not_receive), NULL},
     {"failed_arrivals", FIELD_CEIL, HOST(failed_arrivals), NULL},

@@ -55,8 +55,8 @@ lab exec hv2 mount -o bind,ro $SHARED $SHARED
 check "a read-only mount is refused" refuses_migration 10 hv1 "$SHARED is mounted read-only on hv2" "${accept[@]}" shop hv2
 lab exec hv2 umount -l $SHARED
 lab exec hv2 ip link set lan type bridge forward_delay 1500 stp_state 1
-check "a plan announces spanning tree" wait_until 10 warns "unreachable for up to 30 s" "${accept[@]}" shop hv2
-check "so does the status" prints FORWARDING_DELAY eval 'skein_on hv1 status || :'
+check "spanning tree is refused" refuses_migration 10 hv1 "FORWARDING_DELAY.*unreachable for up to 30 s" "${accept[@]}" shop hv2
+check "the status names it" prints FORWARDING_DELAY eval 'skein_on hv1 status || :'
 lab exec hv2 ip link set lan type bridge stp_state 0
 check "both losses can be accepted" migrated "${accept[@]}" shop hv2
 
@@ -77,10 +77,10 @@ for dynamic in 0 1; do
         chown libvirt-qemu:backup "$0" "$1" && chmod 640 "$0" && chmod 600 "$1" && setfacl -m u:nobody:r,g:backup:rw "$1" "$2"' "${files[@]}"
     start_vm $vm "$(disk_xml "${files[0]}" vda) $(disk_xml "${files[1]}" vdb) $(cdrom_xml "${files[2]}")" "$FLASH"
     lab exec hv1 setfacl -m g:games:r "${files[0]}"
-    check "a plan names a group that the destination lacks" wait_until 10 warns "hv2 has no local group games" --copy-storage $vm hv2
-    check "and that this QEMU may punch holes into a raw copy" grep -q "disk vdb is preallocated" "$WORK/shown"
+    check "a group that the destination lacks is refused" refuses_migration 10 hv1 "FILE_ATTRIBUTES.*hv2 has no local group games" --copy-storage $vm hv2
+    check "that can be accepted" wait_until 10 warns "hv2 has no local group games" --copy-storage --accept-loss file-attributes $vm hv2
     lab exec hv1 setfacl -b "${files[0]}"
-    wait_until 10 eval '! warns games --copy-storage $vm hv2' >/dev/null
+    wait_until 10 eval '! warns games --copy-storage --accept-loss file-attributes $vm hv2' >/dev/null
     before=$(for file in "${files[@]}"; do attributes hv1 "$file"; done)
     check "the VM migrates with dynamic_ownership = $dynamic" migrated --copy-storage $vm hv2
     check "its files have the same attributes" diff <(echo "$before") <(for file in "${files[@]}"; do attributes hv2 "$file"; done)
@@ -104,7 +104,9 @@ done
 lab exec hv1 sh -ec 'qemu-img create -q -f qcow2 "$0" 16M && chown nobody:backup "$0"' $LOCAL/lent.qcow2
 start_vm lent "$(disk_xml $LOCAL/lent.qcow2 vda)"
 check "the VM migrates" migrated --copy-storage lent hv2
+lab exec hv2 fallocate --keep-size --length 16M $LOCAL/lent.qcow2
 check "its disk moves to another pool" migrated --storage vda=fast lent
+check "and stays preallocated" wait_until 10 lab exec hv2 sh -c 'test "$(du -m /var/lib/libvirt/fast/* | cut -f1)" -ge 16'
 check "then to shared storage" migrated --storage vda=shared lent
 check "and back" migrated --storage vda=fast lent
 virsh_on hv2 destroy lent >/dev/null

@@ -224,10 +224,25 @@ static void only_a_requested_migration_ejects_a_medium(void **state _unused_)
     assert_int_equal(fit_movable(m, 0, 0, 0, true, NULL), FIT_MEDIUM);
 }
 
-static void spanning_tree_is_avoided_and_announced(void **state _unused_)
+static void spanning_tree_needs_consent_unless_the_host_shuts_down(void **state _unused_)
 {
     _cleanup_(model_freep) struct model *m =
         model_with(UP, UP ",'blocked_s':30", UP ",'blocked_s':4");
+    assert_int_equal(fit_compatible(m, 0, B, false, NULL), FIT_FORWARDING_DELAY);
+    assert_int_equal(fit_compatible(m, 0, C, false, NULL), FIT_OK);
+    assert_int_equal(fit_from(m, 0, A, B, false, NULL), FIT_OK); /* a restart */
+    m->hosts[A].shuts_down = TRI_YES;
+    assert_int_equal(fit_compatible(m, 0, B, false, NULL), FIT_OK);
+    assert_int_equal(fit_compatible(m, 1, B, false, NULL), FIT_FORWARDING_DELAY);
+    fit_accept_losses(&m->vms[1], inventory_bit(ITEM_NETWORKS));
+    assert_int_equal(fit_compatible(m, 1, B, false, NULL), FIT_OK);
+}
+
+static void an_accepted_delay_is_avoided_and_announced(void **state _unused_)
+{
+    _cleanup_(model_freep) struct model *m =
+        model_with(UP, UP ",'blocked_s':30", UP ",'blocked_s':4");
+    m->movable_networks = (struct model_strings){(const char *[]){"lan"}, 1, true};
     assert_true(drawbacks_are_possible(m));
     assert_int_equal(drawbacks_check_optional_move(m, 0, B, NULL), FIT_FORWARDING_DELAY);
     assert_int_equal(drawbacks_check_optional_move(m, 0, C, NULL), FIT_OK);
@@ -238,10 +253,32 @@ static void spanning_tree_is_avoided_and_announced(void **state _unused_)
                         "unreachable for up to 30 s");
 }
 
+static void no_guest_migrates_to_a_host_without_its_network_hook(void **state _unused_)
+{
+    _cleanup_(model_freep) struct model *m = model_with(UP, UP, UP);
+    const char *hook = "qemu 11", *other_text = "qemu 12,no-network";
+    const int source = A;
+    m->hosts[A].hooks = (struct model_strings){&hook, 1, true};
+    m->hosts[B].hooks.known = m->hosts[C].hooks.known = true;
+    assert_int_equal(fit_compatible(m, 0, B, false, NULL), FIT_HOOKS_DIFFER);
+    assert_int_equal(fit_compatible(m, 1, B, false, NULL), FIT_OK);
+    assert_int_equal(fit_from(m, 0, A, B, false, NULL), FIT_OK); /* a restart */
+
+    m->hosts[C].hooks = (struct model_strings){&other_text, 1, true};
+    _cleanup_json_ json_t *body = plan_of((struct planner_problem){
+        .model = m, .mode = PLANNER_DRAIN, .sources = &source, .n_sources = 1});
+    assert_string_equal(text_at(first_action(body), "to"), "c");
+
+    hook = "qemu 11,no-network";
+    assert_int_equal(fit_compatible(m, 0, B, false, NULL), FIT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(spanning_tree_is_avoided_and_announced),
+        cmocka_unit_test(spanning_tree_needs_consent_unless_the_host_shuts_down),
+        cmocka_unit_test(an_accepted_delay_is_avoided_and_announced),
+        cmocka_unit_test(no_guest_migrates_to_a_host_without_its_network_hook),
         cmocka_unit_test(planner_and_checker_refuse_only_a_loss),
         cmocka_unit_test(a_start_avoids_a_host_only_if_another_is_better),
         cmocka_unit_test(equal_vms_differ_by_the_uplink_of_their_source),

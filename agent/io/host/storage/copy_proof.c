@@ -12,6 +12,7 @@
 #include "agent/io/base/state_file.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/host/storage/checksum.h"
+#include "agent/io/host/storage/file_attributes.h"
 #include "agent/io/host/storage/file_records.h"
 #include "agent/io/host/storage/mounts.h"
 #include "agent/io/host/storage/patch_receiver.h"
@@ -35,6 +36,7 @@ struct copy {
     struct file_record file;
     char original[512];
     bool is_uploaded, is_patched, is_mirrored, has_old_data;
+    uint64_t allocated_bytes;
     struct truncation_watch watch;
     bool is_followed; /* QEMU writes to it, on a local file system */
     int64_t blocks;   /* allocated when follow() last checked it */
@@ -75,12 +77,12 @@ void copy_proof_open(const char *state_dir)
 
 static json_t *copy_to_json(const struct copy *c)
 {
-    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:b, s:b, s:b, s:I}", "path",
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:b, s:b, s:b, s:I, s:I}", "path",
                      c->file.path, "original", c->original, "identity", c->file.identity, "version",
                      c->file.version, "checksum", c->file.checksum, "uploaded", c->is_uploaded,
                      "patched", c->is_patched, "mirrored", c->is_mirrored, "old_data",
                      c->has_old_data, "header", c->watch.has_header, "size",
-                     (json_int_t)c->watch.size);
+                     (json_int_t)c->watch.size, "allocated", (json_int_t)c->allocated_bytes);
 }
 
 static void copy_from_json(const json_t *o, struct copy *c)
@@ -97,6 +99,7 @@ static void copy_from_json(const json_t *o, struct copy *c)
     c->has_old_data = json_path_is_true(o, "old_data");
     c->watch.has_header = json_path_is_true(o, "header");
     c->watch.size = (uint64_t)json_integer_value(json_object_get(o, "size"));
+    c->allocated_bytes = (uint64_t)json_integer_value(json_object_get(o, "allocated"));
 }
 
 static int save(const struct list *l, struct err *err)
@@ -270,6 +273,7 @@ int copy_proof_expect(const char *uuid, const struct expected_copy *copies, size
         c->is_patched = copies[i].is_patched;
         c->is_mirrored = copies[i].is_mirrored;
         c->has_old_data = copies[i].has_old_data;
+        c->allocated_bytes = copies[i].allocated_bytes;
         c->watch.has_header = copies[i].has_header;
         c->is_followed = c->is_mirrored && !probe_is_shared(or_empty(mounts), c->file.path);
         needs_following = needs_following || c->is_followed;
@@ -367,6 +371,16 @@ static int sync_and_read(struct work *w, struct copy *c, struct err *err)
     return 0;
 }
 
+/* The VM already uses the copy, whose data are complete, so a failure is no damage. */
+static void restore_preallocation(const struct copy *c)
+{
+    struct err err;
+    if (c->allocated_bytes == 0 || file_record_state(&c->file, NULL) != FILE_INTACT)
+        return;
+    if (file_attributes_allocate(c->file.path, c->allocated_bytes, &err) < 0)
+        log_warn("%s", err.msg);
+}
+
 static void *run_work(void *arg)
 {
     _cleanup_(freep) struct work *w = arg;
@@ -375,7 +389,10 @@ static void *run_work(void *arg)
     for (size_t i = 0; is_current(w) && i < l->n; i++) {
         struct err err = {0};
         struct copy copy = l->copies[i];
+        bool has_arrived = l->working == COPY_STAGE(ARRIVED);
         pthread_mutex_unlock(&l->lock);
+        if (has_arrived)
+            restore_preallocation(&copy);
         sync_and_read(w, &copy, &err);
         if (copy.is_mirrored)
             copy.file.version[0] = '\0';

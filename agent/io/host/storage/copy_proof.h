@@ -20,13 +20,14 @@
 #include "proto/skein.pb-c.h"
 
 struct expected_copy {
-    const char *path;     /* a regular file or a logical volume, without symbolic links */
-    const char *original; /* the name by which the source knows the file */
-    bool is_uploaded;     /* the original is at rest, and is copied byte for byte */
-    bool is_patched;      /* that upload consists of patches (patch_receiver.h) */
-    bool is_mirrored;     /* QEMU writes to the file, after the upload if there is one */
-    bool has_header;      /* QEMU writes to an image that has a header */
-    bool has_old_data;    /* the file holds data that QEMU will erase */
+    const char *path;         /* a regular file or a logical volume, without symbolic links */
+    const char *original;     /* the name by which the source knows the file */
+    bool is_uploaded;         /* the original is at rest, and is copied byte for byte */
+    bool is_patched;          /* that upload consists of patches (patch_receiver.h) */
+    bool is_mirrored;         /* QEMU writes to the file, after the upload if there is one */
+    bool has_header;          /* QEMU writes to an image that has a header */
+    bool has_old_data;        /* the file holds data that QEMU will erase */
+    uint64_t allocated_bytes; /* of a preallocated original; QEMU's mirror can leave holes */
 };
 
 /* With state_dir NULL, the lists are kept in memory only. */

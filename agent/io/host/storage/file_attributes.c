@@ -4,12 +4,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <linux/capability.h>
 #include <linux/fs.h>
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/xattr.h>
@@ -151,7 +153,24 @@ bool file_attributes_read_remembered_owner(const char *path, struct account qemu
     return true;
 }
 
+bool file_attributes_can_read_remembered_owners(void)
+{
+    return geteuid() == 0 && prctl(PR_CAPBSET_READ, CAP_SYS_ADMIN) == 1;
+}
+
 /* ---- the copy ---- */
+
+const char *file_attributes_find_unknown_name(const Skein__FileAttributes *a, struct account qemu)
+{
+    if (a->owner != NULL && map_name(a->owner, false, qemu) == NO_ID)
+        return a->owner;
+    if (a->group != NULL && map_name(a->group, true, qemu) == NO_ID)
+        return a->group;
+    for (size_t i = 0; i < a->n_acl; i++)
+        if (map_name(a->acl[i]->name, a->acl[i]->is_group, qemu) == NO_ID)
+            return a->acl[i]->name;
+    return NULL;
+}
 
 struct file_permissions file_attributes_map(const Skein__FileAttributes *a, struct account qemu)
 {
@@ -229,4 +248,32 @@ bool file_attributes_can_set_acl(const char *directory)
     if (statvfs(directory, &fs) < 0 || (fs.f_flag & ST_RDONLY) != 0) /* such as ProtectHome */
         return false;
     return getxattr(directory, ACL_ATTRIBUTE, NULL, 0) >= 0 || errno != EOPNOTSUPP;
+}
+
+/* This process cannot override permissions, so it owns the file for a moment. */
+int file_attributes_open_for_writing(const char *path)
+{
+    struct stat st;
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    if (fd < 0 || fstat(fd, &st) < 0 || fchown(fd, geteuid(), (gid_t)-1) < 0)
+        return -1;
+    _cleanup_(freep) char *same = xasprintf("/proc/self/fd/%d", fd);
+    int writer = fchmod(fd, st.st_mode | S_IWUSR) < 0 ? -1 : open(same, O_RDWR | O_CLOEXEC);
+    if (fchmod(fd, st.st_mode) == 0 && fchown(fd, st.st_uid, (gid_t)-1) == 0)
+        return writer;
+    closep(&writer);
+    return -1;
+}
+
+int file_attributes_allocate(const char *path, uint64_t bytes, struct err *err)
+{
+    struct stat st;
+    if (stat(path, &st) == 0 && (uint64_t)st.st_blocks * 512 >= bytes)
+        return 0;
+    _cleanup_(closep) int fd = file_attributes_open_for_writing(path);
+    if (fd >= 0 && fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)bytes) == 0)
+        return 0;
+    if (errno == EOPNOTSUPP) /* such as ZFS, which reserves no space for any file */
+        return 0;
+    return err_set(err, ERR_IO, "cannot preallocate %s: %s", path, strerror(errno));
 }

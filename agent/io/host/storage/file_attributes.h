@@ -26,6 +26,11 @@ Skein__FileAttributes *file_attributes_read(const char *path, struct account qem
 bool file_attributes_read_remembered_owner(const char *path, struct account qemu,
                                            Skein__FileAttributes *a);
 
+bool file_attributes_can_read_remembered_owners(void);
+
+/* Returns a user or group of `a` that this host cannot give to a copy, or NULL. */
+const char *file_attributes_find_unknown_name(const Skein__FileAttributes *a, struct account qemu);
+
 /* What libvirt can set when it creates a file. */
 struct file_permissions {
     struct account owner;
@@ -43,5 +48,12 @@ int file_attributes_set_acl(const char *path, const Skein__FileAttributes *a, st
 
 /* Returns true if this process can set ACLs in the directory. */
 bool file_attributes_can_set_acl(const char *directory);
+
+/* Opens another user's file. Returns the descriptor, or -1 with errno set. Needs CAP_CHOWN. */
+int file_attributes_open_for_writing(const char *path);
+
+/* Allocates the holes in the file's first bytes. This changes neither the data nor the size, so a
+ * VM may be using the file. */
+int file_attributes_allocate(const char *path, uint64_t bytes, struct err *err);
 
 #endif

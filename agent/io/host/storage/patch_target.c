@@ -6,6 +6,7 @@
 #include <sys/inotify.h>
 #include <sys/stat.h>
 
+#include "agent/io/host/storage/file_attributes.h"
 #include "proto/base/fd.h"
 #include "proto/base/util.h"
 
@@ -35,21 +36,6 @@ static int fail(struct err *err, const char *what)
 
 /* ---- opening ---- */
 
-/* This process cannot override permissions, so it owns the file for a moment. */
-static int open_for_writing(const char *path)
-{
-    struct stat st;
-    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-    if (fd < 0 || fstat(fd, &st) < 0 || fchown(fd, geteuid(), (gid_t)-1) < 0)
-        return -1;
-    _cleanup_(freep) char *same = xasprintf("/proc/self/fd/%d", fd);
-    int writer = fchmod(fd, st.st_mode | S_IWUSR) < 0 ? -1 : open(same, O_RDWR | O_CLOEXEC);
-    if (fchmod(fd, st.st_mode) == 0 && fchown(fd, st.st_uid, (gid_t)-1) == 0)
-        return writer;
-    closep(&writer);
-    return -1;
-}
-
 void patch_target_free(struct patch_target *t)
 {
     if (t == NULL)
@@ -68,7 +54,7 @@ int patch_target_open(const char *path, const char *sums, struct patch_target **
 {
     _cleanup_(patch_target_freep) struct patch_target *t = xcalloc(1, sizeof *t);
     t->sums = t->writers = -1;
-    t->fd = open_for_writing(path);
+    t->fd = file_attributes_open_for_writing(path);
     if (t->fd < 0 || fstat(t->fd, &t->left) < 0)
         return fail(err, "opened");
     t->writers = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);

@@ -139,12 +139,14 @@ static Skein__CopyProof *prove(virDomainPtr dom, const struct disk_state *s,
     return proof;
 }
 
-static void expect_copy(const struct disk_state *s, const struct hv_move *move)
+static void expect_copy(const struct disk_state *s, const struct hv_move *move,
+                        uint64_t allocated_bytes)
 {
     struct err err;
     const struct expected_copy copy = {.path = s->copy,
                                        .original = s->copy,
                                        .is_mirrored = true,
+                                       .allocated_bytes = allocated_bytes,
                                        .has_header = text_is(s->xml.format, "qcow2")};
     if (copy_proof_expect(move->uuid, &copy, 1, &err) == 0)
         return;
@@ -155,7 +157,7 @@ static void expect_copy(const struct disk_state *s, const struct hv_move *move)
 /* Repeats the leader's checks on fresh facts, and creates the empty file. On success, *ret is the
  * XML of the copy: libvirt writes plain text unless that XML repeats the <encryption> element. */
 static int prepare_copy(virDomainPtr dom, const struct disk_state *s, const struct hv_move *move,
-                        char **ret, struct err *err)
+                        char **ret, uint64_t *ret_allocated_bytes, struct err *err)
 {
     _cleanup_(subject_done) struct subject subject = {0};
     _cleanup_(disk_chains_done) struct disk_chains chains = {0};
@@ -174,9 +176,11 @@ static int prepare_copy(virDomainPtr dom, const struct disk_state *s, const stru
         FIND_POINTER_BY_TEXT(subject.d.vm->disks, subject.d.vm->n_disks, target, move->how.disks);
     if (disk != NULL)
         kept_space_make_room(&s->pools, s->pool, disk_copy_mib(disk, &move->how), NULL);
+    bool accepts_loss = inventory_has(move->how.accepted, ITEM_FILE_ATTRIBUTES);
     if (disk != NULL && likeness_create_empty(virDomainGetConnect(dom), s->pool, s->copy, disk,
-                                              subject.host, err) < 0)
+                                              subject.host, accepts_loss, err) < 0)
         return -(int)err->code;
+    *ret_allocated_bytes = disk != NULL ? likeness_get_allocated_bytes(disk) : 0;
     *ret = xasprintf("<disk type='file'><driver name='qemu' type='%s'/>"
                      "<source file='%s'>%s</source></disk>",
                      s->xml.format, s->copy, chain->source_children);
@@ -189,6 +193,7 @@ static int begin(virDomainPtr dom, const struct disk_state *s, const struct hv_m
     _cleanup_(freep) char *to = NULL;
     virTypedParameterPtr params = NULL;
     int n = 0, max = 0, rc = 0;
+    uint64_t allocated_bytes = 0;
     struct hv_disk seen;
     look(dom, s, move->how.disks, &seen);
     if (!s->active || seen.place != HV_DISK_OLD)
@@ -197,7 +202,8 @@ static int begin(virDomainPtr dom, const struct disk_state *s, const struct hv_m
     if (host_pool_has_path(&s->pool->xml, s->xml.path))
         return err_set(err, ERR_EXISTS, "disk %s is already in pool %s", move->how.disks,
                        move->how.pool);
-    if (libvirt_check_mirror(dom, move, err) < 0 || prepare_copy(dom, s, move, &to, err) < 0)
+    if (libvirt_check_mirror(dom, move, err) < 0 ||
+        prepare_copy(dom, s, move, &to, &allocated_bytes, err) < 0)
         return -(int)err->code;
     if (move->bandwidth_mib_s > 0)
         virTypedParamsAddULLong(&params, &n, &max, VIR_DOMAIN_BLOCK_COPY_BANDWIDTH,
@@ -212,7 +218,7 @@ static int begin(virDomainPtr dom, const struct disk_state *s, const struct hv_m
     if (rc < 0)
         rc = libvirt_error(err, "cannot copy disk %s to %s", move->how.disks, s->copy);
     else
-        expect_copy(s, move);
+        expect_copy(s, move, allocated_bytes);
     virTypedParamsFree(params, n);
     return rc;
 }

@@ -370,6 +370,9 @@ static int prepare_copy(virConnectPtr conn, const struct disk_move *move, const 
     struct file_record record;
     if (copy->disk.device && reused && !copy->created)
         return 0;
+    if (!reused && !inventory_has(move->how->accepted, ITEM_FILE_ATTRIBUTES) &&
+        likeness_check(path, copy->disk.attributes, here, err) < 0)
+        return -(int)err->code;
     if (copy->preparation == DISK_REPLACE && remove_old_file(conn, move, copy, err) < 0)
         return -(int)err->code;
     if (!reused && create_volume(conn, move, copy, here, err) < 0)
@@ -484,6 +487,8 @@ static int expect_copies(const struct disk_move *move, const struct copy *copies
             .is_uploaded = is_at_rest || c->is_patched,
             .is_patched = c->is_patched,
             .is_mirrored = !is_at_rest,
+            .allocated_bytes =
+                is_at_rest || c->is_patched ? 0 : likeness_get_allocated_bytes(&c->disk),
             .has_header = c->has_header && !is_at_rest,
             .has_old_data = c->preparation == DISK_REUSE && (may_overwrite || c->created)};
         n_expected++;

@@ -13,7 +13,7 @@
 #include "proto/base/fd.h"
 
 #define NAMES_BYTES_MAX 200 /* in one offer */
-#define NAME_OFFERS_MAX 16  /* about 400 names; a plan warns about the others without need */
+#define NAME_OFFERS_MAX 16  /* about 400 names */
 
 static void attributes_drop(Skein__FileAttributes **a)
 {
@@ -73,6 +73,11 @@ static bool is_everywhere(const char *name)
     return strcmp(name, ATTRIBUTES_QEMU) == 0 || strcmp(name, "root") == 0;
 }
 
+static bool is_plain(const Skein__FileAttributes *a)
+{
+    return a->n_acl == 0 && is_everywhere(a->owner) && is_everywhere(a->group);
+}
+
 static void require_name(const struct original *o, bool is_group, const char *of, const char *name)
 {
     if (!is_everywhere(name) && name[0] != '+')
@@ -102,9 +107,12 @@ static void describe_owner(const struct original *o, const char *of, const char 
     replace_copy(&a->group, "root");
     if (!is_remembered)
         return;
-    if (!file_attributes_read_remembered_owner(path, o->qemu, a))
-        add_need(o, NEED_CHANGE, of, CHANGE_HIDDEN_OWNER);
-    else if (strcmp(a->owner, "root") != 0 || strcmp(a->group, "root") != 0)
+    if (!file_attributes_can_read_remembered_owners()) {
+        add_need(o, NEED_CHANGE, of, CHANGE_UNREADABLE_OWNER);
+        return;
+    }
+    file_attributes_read_remembered_owner(path, o->qemu, a);
+    if (strcmp(a->owner, "root") != 0 || strcmp(a->group, "root") != 0)
         add_need(o, NEED_CHANGE, of, CHANGE_REMEMBERED_OWNER);
 }
 
@@ -138,14 +146,10 @@ static void describe_preallocation(const struct original *o, Skein__DiskImage *d
     bool has_metadata = is_qcow2 && (uint64_t)st.st_size >= disk->capacity_bytes;
     if (!is_full && !has_metadata)
         return;
-    /* libvirt preallocates no encrypted image, and a copy with discard='unmap' punches holes. */
-    if (disk->encrypted || (is_full && disk->discards)) {
-        if (is_full)
-            add_need(o, NEED_CHANGE, disk->target, CHANGE_PREALLOCATION);
+    /* libvirt preallocates no encrypted image, and a copy with discard='unmap' punches holes. These
+     * are allocated after the move (likeness_get_allocated_bytes()). */
+    if (disk->encrypted || (is_full && disk->discards))
         return;
-    }
-    if (!is_qcow2)
-        add_need(o, NEED_CHANGE, disk->target, CHANGE_RAW_PREALLOCATION);
     CODEC_SET(disk->attributes, preallocation,
               is_full ? SKEIN__PREALLOCATION__PREALLOCATION_FULL
                       : SKEIN__PREALLOCATION__PREALLOCATION_METADATA);
@@ -178,9 +182,7 @@ static void describe_nvram(const struct original *o)
 {
     _cleanup_(attributes_drop) Skein__FileAttributes *a =
         file_attributes_read(o->vm->nvram_path, o->qemu);
-    if (a == NULL)
-        return;
-    if (a->n_acl > 0 || !is_everywhere(a->owner) || !is_everywhere(a->group))
+    if (a != NULL && !is_plain(a))
         add_need(o, NEED_CHANGE, "nvram", CHANGE_NVRAM_ACCESS);
 }
 
@@ -221,13 +223,37 @@ char *likeness_permissions_xml(const Skein__FileAttributes *a, const Skein__Host
     return xasprintf("%s%s", permissions, a != NULL && a->no_cow ? "<nocow/>" : "");
 }
 
+#define WAY_FORWARD "; to move it anyway, use skein migrate --accept-loss file-attributes"
+
+int likeness_check(const char *path, const Skein__FileAttributes *a,
+                   const Skein__HostCapability *here, struct err *err)
+{
+    if (a == NULL)
+        return 0;
+    _cleanup_(freep) char *directory = xasprintf("%.*s", (int)(strrchr(path, '/') - path), path);
+    const char *name = file_attributes_find_unknown_name(a, inherited_read_qemu_account(here));
+    if (name != NULL)
+        return err_set(err, ERR_INCOMPATIBLE,
+                       "the copy %s would lose its user or group %s" WAY_FORWARD, path, name);
+    if (a->n_acl > 0 && !file_attributes_can_set_acl(directory))
+        return err_set(err, ERR_INCOMPATIBLE, "the copy %s would lose its ACL" WAY_FORWARD, path);
+    return 0;
+}
+
 int likeness_complete(const char *path, const Skein__FileAttributes *a,
                       const Skein__HostCapability *here, struct err *err)
 {
     _cleanup_(freep) char *directory = xasprintf("%.*s", (int)(strrchr(path, '/') - path), path);
-    if (a == NULL || !file_attributes_can_set_acl(directory)) /* the plan has said so */
+    if (a == NULL || !file_attributes_can_set_acl(directory)) /* see likeness_check() */
         return 0;
     return file_attributes_set_acl(path, a, inherited_read_qemu_account(here), err);
+}
+
+uint64_t likeness_get_allocated_bytes(const Skein__DiskImage *original)
+{
+    if (original->device || original->allocated_mib == 0)
+        return 0;
+    return original->allocated_mib >= original->capacity_bytes >> 20 ? original->capacity_bytes : 0;
 }
 
 /* Returns NULL unless the disk is a file on this machine. */
@@ -254,14 +280,27 @@ static bool can_be_lent(const char *path, struct account qemu)
     return chown(path, st.st_uid, st.st_gid) == 0;
 }
 
+/* libvirt then creates the copy itself, for QEMU's account and without an ACL. */
+static int leave_to_libvirt(const char *path, const Skein__FileAttributes *a, bool accepts_loss,
+                            struct err *err)
+{
+    if (accepts_loss || is_plain(a))
+        return 0;
+    return err_set(err, ERR_INCOMPATIBLE,
+                   "the file server does not let root set the owner and ACL of %s" WAY_FORWARD,
+                   path);
+}
+
 int likeness_create_empty(virConnectPtr conn, const struct host_pool *pool, const char *path,
                           const Skein__DiskImage *original, const Skein__HostCapability *here,
-                          struct err *err)
+                          bool accepts_loss, struct err *err)
 {
     _cleanup_pool_ virStoragePoolPtr handle = NULL;
     _cleanup_(attributes_drop) Skein__FileAttributes *a = read_disk_in_use(original, here);
     if (a == NULL)
         return 0;
+    if (!accepts_loss && likeness_check(path, a, here, err) < 0)
+        return -(int)err->code;
     /* The file is from an earlier attempt, and libvirt refuses it unless it is empty. */
     if (access(path, F_OK) == 0)
         return 0;
@@ -274,14 +313,14 @@ int likeness_create_empty(virConnectPtr conn, const struct host_pool *pool, cons
                                            name, permissions);
     _cleanup_volume_ virStorageVolPtr volume = virStorageVolCreateXML(handle, xml, 0);
     if (volume == NULL && pool->shared) /* the server has refused the owner */
-        return 0;
+        return leave_to_libvirt(path, a, accepts_loss, err);
     if (volume == NULL)
         return libvirt_error(err, "cannot create %s", path);
     if (!pool->shared || can_be_lent(path, inherited_read_qemu_account(here)))
         return likeness_complete(path, a, here, err);
     if (virStorageVolDelete(volume, 0) < 0)
         return libvirt_error(err, "cannot delete %s", path);
-    return 0;
+    return leave_to_libvirt(path, a, accepts_loss, err);
 }
 
 int likeness_remote_permissions_xml(const char *path, virConnectPtr here, virConnectPtr there,

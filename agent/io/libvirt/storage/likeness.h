@@ -16,6 +16,13 @@ void likeness_offer(const struct host_pools *pools, Skein__HostCapability *cap);
  */
 void likeness_describe(const Skein__HostCapability *home, Skein__VmDetail *vm);
 
+/* Refuses a copy at this path that would lose an owner, a group or an ACL. `a` may be NULL. */
+int likeness_check(const char *path, const Skein__FileAttributes *a,
+                   const Skein__HostCapability *here, struct err *err);
+
+/* Returns how much of a mirrored copy must be allocated after the move, or 0 for a thin disk. */
+uint64_t likeness_get_allocated_bytes(const Skein__DiskImage *original);
+
 /* Returns <permissions> and <nocow/> for the <target> of a copy on this host. The caller frees it.
  */
 char *likeness_permissions_xml(const Skein__FileAttributes *a, const Skein__HostCapability *here);
@@ -25,10 +32,11 @@ int likeness_complete(const char *path, const Skein__FileAttributes *a,
 
 /* Prepares the copy of a running VM's disk in a pool move. libvirt fills an empty file and keeps
  * its attributes, but gives a file that it creates to QEMU. Creates nothing if the original is no
- * file, or if a file server does not let root choose the owner. */
+ * file, or if a file server does not let root choose the owner. Fails if the copy would lose an
+ * owner, a group or an ACL, unless accepts_loss is set. */
 int likeness_create_empty(virConnectPtr conn, const struct host_pool *pool, const char *path,
                           const Skein__DiskImage *original, const Skein__HostCapability *here,
-                          struct err *err);
+                          bool accepts_loss, struct err *err);
 
 /* Sets *ret to the <permissions> element for a copy of a local file on the host of `there`. */
 int likeness_remote_permissions_xml(const char *path, virConnectPtr here, virConnectPtr there,

@@ -23,7 +23,7 @@ static const struct drawback {
     {HOOK, "4", FIT_OK, false},
     {"'voter':false", "4", FIT_OK, false}, /* an older agent reports no hooks */
     {"'hooks':['qemu 11','network 22']", "4", FIT_OK, false},
-    {"'hooks':[]", "4", FIT_HOOKS_DIFFER, true},
+    {"'hooks':[]", "4", FIT_HOOKS_DIFFER, false}, /* the VM has no network */
     {"'hooks':['qemu 12']", "4", FIT_HOOKS_DIFFER, false},
     {HOOK, "0,3", FIT_PINNING, true},
     {HOOK ",'failed_arrivals':1", "4", FIT_MAY_NOT_RECEIVE, false},
@@ -104,17 +104,6 @@ static void saving_power_is_not_worth_a_drawback(void **state _unused_)
     }
 }
 
-static void a_hook_of_one_host_does_not_stop_consolidation(void **state _unused_)
-{
-    const struct drawback missing = {.host = "'hooks':[]", .cpus = "4"};
-    _cleanup_(model_freep) struct model *m = make_model(&missing, "cordoned");
-    _cleanup_json_ json_t *doc = json_object();
-    assert_int_equal(drawbacks_check_optional_move(m, 0, EMPTY, NULL), FIT_HOOKS_DIFFER);
-    m->hosts[FULL].hooks.n = 0;
-    assert_int_equal(plan(m, PLANNER_CONSOLIDATE, doc), EMPTY);
-    assert_int_equal(json_array_size(json_at(doc, "cautions")), 1);
-}
-
 static void a_hook_without_networking_only_steers_drains(void **state _unused_)
 {
     const struct drawback missing = {.host = "'hooks':[]", .cpus = "4"};
@@ -126,6 +115,20 @@ static void a_hook_without_networking_only_steers_drains(void **state _unused_)
     m->hosts[FULL].state = HOST_CORDONED;
     assert_int_equal(plan(m, PLANNER_CONSOLIDATE, doc), EMPTY);
     assert_int_equal(json_array_size(json_at(doc, "cautions")), 1);
+}
+
+static void the_hosts_own_cpu_stays_with_its_qemu_and_microcode(void **state _unused_)
+{
+    const struct drawback other = {.host = HOOK ",'offers':['microcode:2']", .cpus = "4"};
+    _cleanup_(model_freep) struct model *m = make_model(&other, "up");
+    m->hosts[SOURCE].offers = (struct model_strings){(const char *[]){"microcode:1"}, 1, true};
+    assert_int_equal(drawbacks_check_optional_move(m, 0, EMPTY, NULL), FIT_OK);
+    m->vms[0].cpu_model = "host-passthrough";
+    assert_int_equal(drawbacks_check_optional_move(m, 0, EMPTY, NULL), FIT_CPU_MODEL);
+    assert_int_equal(drawbacks_check_optional_move(m, 0, FULL, NULL), FIT_OK);
+    m->hosts[SOURCE].qemu = "7.2.1";
+    m->hosts[FULL].qemu = "7.2.2";
+    assert_int_equal(drawbacks_check_optional_move(m, 0, FULL, NULL), FIT_CPU_MODEL);
 }
 
 /* Returns the verdict on an optional move between two hosts whose VMs all have the same pin. */
@@ -176,8 +179,8 @@ int main(void)
         cmocka_unit_test(a_drain_prefers_the_fuller_host),
         cmocka_unit_test(a_drain_uses_the_only_host_with_a_warning),
         cmocka_unit_test(saving_power_is_not_worth_a_drawback),
-        cmocka_unit_test(a_hook_of_one_host_does_not_stop_consolidation),
         cmocka_unit_test(a_hook_without_networking_only_steers_drains),
+        cmocka_unit_test(the_hosts_own_cpu_stays_with_its_qemu_and_microcode),
         cmocka_unit_test(pins_that_are_already_shared_refuse_no_move),
         cmocka_unit_test(only_migrations_need_a_listener),
         cmocka_unit_test(cpu_lists_are_compared),

@@ -75,8 +75,8 @@ static void a_plan_names_each_change(void **state _unused_)
                  {"acl", "acl:/srv", NULL},
                  {"acl", "acl:/home/vms", "cannot set ACLs in /home/vms on b"},
                  {"owner", "owner:dynamic_ownership=0", "libvirt on b changes the owner"},
-                 {"change", "change:preallocation", "disk vda is preallocated"},
-                 {"change", "change:raw-preallocation", "QEMU on b may make"},
+                 {"user", "user:from-ldap", NULL},
+                 {"change", "change:unreadable-owner", "on a lacks CAP_SYS_ADMIN"},
                  {"change", "change:remembered-owner", "b does not give disk vda back"},
                  {"change", "change:symbolic-link", "the link and its target stay"},
                  {"change", "change:overlay", "disk vda is an overlay"},
@@ -86,17 +86,59 @@ static void a_plan_names_each_change(void **state _unused_)
                             "lacks:dynamic_ownership=0"};
     const struct model_host host = {.name = "b",
                                     .offers = {.items = offers, .n = ARRAY_SIZE(offers)}};
+    const char *own[] = {"users:root backup", "groups:root backup"};
+    const struct model_host from = {.name = "a", .offers = {.items = own, .n = ARRAY_SIZE(own)}};
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         const struct model_need need = {
             .kind = cases[i].kind, .of = "vda", .offer = cases[i].offer};
-        _cleanup_(freep) char *text = file_changes_describe(&need, &host, MIGRATE_STORAGE_ALL);
-        assert_null(file_changes_describe(&need, &host, MIGRATE_STORAGE_NONE));
+        _cleanup_(freep) char *text =
+            file_changes_describe(&need, &from, &host, MIGRATE_STORAGE_ALL);
+        assert_null(file_changes_describe(&need, &from, &host, MIGRATE_STORAGE_NONE));
         assert_int_equal(text != NULL, cases[i].text != NULL);
         if (text != NULL)
             assert_non_null(strstr(text, cases[i].text));
     }
     const struct model_need overlay = {.kind = "change", .of = "vda", .offer = "change:overlay"};
-    assert_null(file_changes_describe(&overlay, &host, MIGRATE_STORAGE_INCREMENTAL));
+    assert_null(file_changes_describe(&overlay, &from, &host, MIGRATE_STORAGE_INCREMENTAL));
+}
+
+static void a_loss_of_access_is_refused_unless_it_is_accepted(void **state _unused_)
+{
+    struct model_need need = {.kind = "change", .of = "nvram", .offer = "change:nvram-access"};
+    struct model_vm vm = {.name = "web", .needs = &need, .n_needs = 1};
+    const struct model_host from = {.name = "a", .state = HOST_UP}, to = {.name = "b"};
+    const struct fit_crossing crossing = {.vm = &vm, .from = &from, .to = &to};
+    assert_int_equal(file_changes_check(&crossing, NULL), FIT_FILE_ATTRIBUTES);
+    fit_accept_losses(&vm, inventory_bit(ITEM_FILE_ATTRIBUTES));
+    assert_int_equal(file_changes_check(&crossing, NULL), FIT_OK);
+}
+
+static void the_destination_refuses_a_name_that_it_cannot_find(void **state _unused_)
+{
+    const Skein__HostCapability here = SKEIN__HOST_CAPABILITY__INIT;
+    struct err err;
+    Skein__FileAttributes a = SKEIN__FILE_ATTRIBUTES__INIT;
+    a.owner = a.group = (char *)"root";
+    assert_ok(likeness_check("/tmp/disk", &a, &here, &err), &err);
+    a.group = (char *)NOBODY_HAS_IT;
+    assert_int_equal(likeness_check("/tmp/disk", &a, &here, &err), -ERR_INCOMPATIBLE);
+    assert_non_null(strstr(err.msg, "--accept-loss file-attributes"));
+}
+
+static void holes_are_allocated_without_changing_the_data(void **state _unused_)
+{
+    char path[] = "/dev/shm/skein-holes-XXXXXX", text[4];
+    struct err err;
+    struct stat st;
+    _cleanup_(closep) int fd = mkstemp(path);
+    assert_int_equal(pwrite(fd, "data", 4, 1 << 19), 4);
+    assert_ok(file_attributes_allocate(path, 1 << 20, &err), &err);
+    unlink(path);
+    assert_int_equal(fstat(fd, &st), 0);
+    assert_true(st.st_blocks * 512 >= 1 << 20);
+    assert_int_equal(st.st_size, (1 << 19) + 4);
+    assert_int_equal(pread(fd, text, 4, 1 << 19), 4);
+    assert_memory_equal(text, "data", 4);
 }
 
 static void a_copy_is_created_with_nocow_like_its_original(void **state _unused_)
@@ -117,6 +159,9 @@ int main(void)
         cmocka_unit_test(an_acl_is_copied_and_an_inherited_one_is_removed),
         cmocka_unit_test(a_copy_is_created_with_nocow_like_its_original),
         cmocka_unit_test(a_plan_names_each_change),
+        cmocka_unit_test(a_loss_of_access_is_refused_unless_it_is_accepted),
+        cmocka_unit_test(the_destination_refuses_a_name_that_it_cannot_find),
+        cmocka_unit_test(holes_are_allocated_without_changing_the_data),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
