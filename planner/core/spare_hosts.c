@@ -39,9 +39,9 @@ int spare_hosts_find_best(const struct model *m, const bool *among)
 {
     _cleanup_(freep) bool *candidates = xcalloc((size_t)m->n_hosts + 1, sizeof *candidates);
     int best = MODEL_NONE;
+    /* A voter's reserve_obstacle does not count, because a rolling update is one while it lasts. */
     for (int h = 0; h < m->n_hosts; h++)
-        candidates[h] =
-            among[h] && (m->hosts[h].voter != TRI_YES || sleeping_reserve_counts_host(m, h));
+        candidates[h] = among[h] && (m->hosts[h].voter != TRI_YES || sleeping_reserve_is_on(m));
     spare_order_choose(m, candidates, 1, &best);
     return best;
 }

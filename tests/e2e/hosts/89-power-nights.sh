@@ -62,8 +62,8 @@ fail_fan() {
 
 update_hosts() {
     admin roll start --yes --program reboot --settle 1 hv1 hv2
-    wait_until 200 shows '.state == "done"' roll show
-    world_is 'all(.guests[]; .host != "hv2" or .running == 0 or (.name | startswith("dev")))'
+    wait_until 200 shows '.roll.state == "done"' roll show
+    world_is '.hosts[1].running == 0'
 }
 
 create_vm() {
