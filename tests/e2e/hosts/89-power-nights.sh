@@ -83,6 +83,7 @@ spend_day() {
     [ "$event" != fan ] || fail_fan
     skip_to 14:00
     set_load 0.5 0.5 0.5
+    wait_until 60 shows 'all(.hosts[]; .cpu.used_cores < 4)' host list
     [ "$event" != update ] || update_hosts
     [ "$event" != new_vm ] || create_vm
     skip_to 18:00
