@@ -51,6 +51,7 @@ async function answersOf(n, seed) {
     '/v1/commands/check': { changed: true, warnings: [] },
     '/v1/config': { settings: [] },
     [`/v1/vms/${fleet.vms.at(-4).uuid}/why`]: { reasons: [], destinations: [], parameters: null, warnings: [] },
+    '/v1/why': { reasons: [] },
     '/v1/incidents': { cooling: null, failed_hosts: [] },
     '/v1/selection': ({ tags }) => ({ vms: fleet.vms.filter((vm) => Object.entries(vm.tags ?? {}).some((tag) => tag.join('=') === tags)) }),
     '/v1/roll': { roll: { id: 'r1', state: 'stopped', over: false, message: 'hv2 has not come back', program: 'patch', person: 'olga', since: ago(1), moves: 20,

@@ -128,6 +128,19 @@ await run({
     admin('host', 'uncordon', 'hv1')
     colleague('vm', 'release', 'web2')
   },
+  async whyHost() {
+    admin('host', 'cordon', '--reason', 'new fan', 'hv3')
+    await go(page, '#/host/hv3')
+    await shows(page, '#reasons', /admin set hv3 to cordoned at .*new fan/)
+    const { reasons, command } = api('/v1/why?about=hv3')
+    const cli = JSON.parse(colleague('why', '-o', 'json', 'hv3'))
+    const steady = (lines) => lines.map((line) => line.replace(/ at .*(?=: new fan)|(?<=VMs?): .*/, '')).join('\n')
+    const truth = 'admin set hv3 to cordoned: new fan\nhv3 (cordoned) runs 1 VM'
+    say(steady(reasons.map((one) => one.message)) === truth && command === 'skein restore hv3', 'the API explains a cordoned host', JSON.stringify(reasons))
+    say(steady(cli.reasons) === truth && cli.command === command, 'the command line gives the same reasons', steady(cli.reasons))
+    say(steady(await page.locator('#reasons span').allInnerTexts()) === truth, 'and so does the page', await page.innerText('#reasons'))
+    admin('host', 'uncordon', 'hv3')
+  },
   async localDisk() {
     await go(page, `#/vm/${uuid(2)}`)
     await shows(page, '#reasons [data-code=local-disk]', 'no drain or policy moves it')
@@ -175,6 +188,14 @@ await run({
     say(api('/v1/reservations').reservations.every((one) => one.plan), 'and only that plan reserves capacity')
     colleague('plan', 'approve', '--yes', '--wait', api('/v1/plans').plans[0].id)
     say(hostOf('db2') !== before[0] && hostOf('web2') !== before[1], 'both VMs have left their hosts')
+
+    const held = () => api('/v1/holds').holds.filter((hold) => hold.person === 'admin').map((hold) => hold.vm).join()
+    await go(page, '#/vms')
+    for (const [action, result] of [['hold', 'db2,web2'], ['release', '']]) {
+      for (const name of ['db2', 'web2']) await page.getByLabel(`Select ${name}`).check()
+      await page.selectOption('.selection select[name=action]', action)
+      say(await act(button('Apply')) === 1 && held() === result, `one signature applies "${action}" to two VMs`, held())
+    }
   },
   async month() {
     await go(page, '#/history')

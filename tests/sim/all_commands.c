@@ -203,11 +203,19 @@ static bool fill_rollback(struct sim *s, json_t *command)
 static bool fill_spread(struct sim *s, json_t *command)
 {
     json_t *moves = json_at(command, "moves");
-    for (int vm = 0; vm < s->n_vms; vm++)
+    _cleanup_json_ json_t *starts = json_array();
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        _cleanup_json_ json_t *move = json_pack("{s:s, s:s}", "uuid", s->uuids[vm], "to",
+                                                s->hosts[all_draw(s, s->n_hosts)].name);
         if (all_percent(s, 30))
-            json_array_append_new(moves, json_pack("{s:s, s:s}", "uuid", s->uuids[vm], "to",
-                                                   s->hosts[all_draw(s, s->n_hosts)].name));
-    return true;
+            json_array_append(moves, move);
+        if (ha_running_on(s, vm) < 0 && !s->all->vms[vm].is_unborn)
+            json_array_append(starts, move);
+    }
+    if (json_array_size(starts) == 0 || all_percent(s, 50))
+        return true;
+    put(command, "moves", json_incref(starts));
+    return put(command, "start", json_true());
 }
 
 json_t *all_make_order(const struct sim *s, const char *policy)

@@ -91,6 +91,17 @@ static json_t *draw_past_time(struct sim *s, const json_t *command _unused_)
     return json_string(TIME_TEXT(all_wall(s) - ALL_MINUTE_MS));
 }
 
+/* The further VMs of a hold or a release. */
+static json_t *draw_further_vms(struct sim *s, const json_t *command)
+{
+    int vm = (sim_vm_index(s, text_of(command, "uuid")) + 1) % s->n_vms;
+    json_t *item = json_pack("{s:s, s:s}", "vm", s->vm_names[vm], "uuid", s->uuids[vm]);
+    if (json_path_equals(command, "type", "release-all"))
+        json_object_update_new(item, json_pack("{s:i, s:o}", "seconds", 60, "metadata_until",
+                                               draw_past_time(s, command)));
+    return json_pack("[o]", item);
+}
+
 static json_t *draw_rate(struct sim *s, const json_t *command _unused_)
 {
     return json_integer(all_between(s, 100, 1000));
@@ -132,6 +143,8 @@ static const struct member_recipe {
     {"site-drain.forecast", .json = "{\"waves\": 1, \"vms\": 4, \"mib\": 2000, \"seconds\": 60}"},
     {"unfreeze.freeze", .draw = draw_freeze},
     {"release-all.metadata_until", .draw = draw_past_time},
+    {"hold.with", .draw = draw_further_vms},
+    {"release-all.with", .draw = draw_further_vms},
     {"dns", .json = "[\"new.example.org\"]"},
     {"addresses", .json = "[\"192.0.2.1\"]"},
     {"ha-enable.tags", .json = "[\"" ALL_VM_TAG "=" ALL_VM_TAG_VALUE "\"]"},
@@ -140,6 +153,7 @@ static const struct member_recipe {
     {.name = "migrate.mode"},
     {.name = "migrate.copy_storage"},
     {.name = "migrate.start"},
+    {.name = "spread.start"},
     {.name = "migrate.privileged"},
     {.name = "policy-revert.shadow"},
     /* all_force() adds these. */

@@ -57,13 +57,13 @@ export async function moveToBestHost(view, vm) {
   }
 }
 
-/** @param {Vm[]} vms that run @returns {Promise<{uuid: string, to: string}[]>} */
+/** @param {Vm[]} vms @returns {Promise<{uuid: string, to: string}[]>} */
 async function chooseHosts(vms) {
   const moves = []
   const placements = []
   try {
     for (const vm of vms) {
-      const placed = await reserveBestHost(vm, Boolean(vm.local_disk_mib)).catch((error) => Promise.reject(new Error(`${vm.name}: ${error.message}`)))
+      const placed = await reserveBestHost(vm, Boolean(vm.local_disk_mib) && !isShutOff(vm)).catch((error) => Promise.reject(new Error(`${vm.name}: ${error.message}`)))
       placements.push(placed)
       moves.push({ uuid: vm.uuid, to: placed.host })
     }
@@ -74,17 +74,24 @@ async function chooseHosts(vms) {
 }
 
 /**
- * Returns one command that migrates all these VMs to the best hosts, and the lifetime of its signature. Returns null if the leader would
- * leave a VM out of that plan, for example because of a hold, which only a request for that VM overrides.
- * @param {Vm[]} vms that run @returns {Promise<[Record<string, unknown>, number] | null>}
+ * Returns one command that migrates all these VMs to the best hosts, and the lifetime of its signature. Fails if the leader would leave
+ * a VM out of that plan, for example because of a hold, which only a request for that VM overrides.
+ * @param {Vm[]} vms that run @returns {Promise<[Record<string, unknown>, number]>}
  */
 export async function bulkMoveCommand(vms) {
   const moves = await chooseHosts(vms)
   /** @type {{moves?: {uuid: string, ms?: number, mib?: number}[]}} */
   const { moves: planned = [] } = await call('/v1/previews', { kind: 'spread', copy_storage: true, moves: moves.map(({ uuid, to }) => ({ vm: uuid, to })) })
-  if (!moves.every(({ uuid }) => planned.some((move) => move.uuid === uuid))) return null
+  const omitted = vms.find(({ uuid }) => !planned.some((move) => move.uuid === uuid))
+  if (omitted) throw new Error(`Nothing was signed, because ${omitted.name} cannot migrate with the others, for example because it is held. Release it, or migrate it separately.`)
   return [{ type: 'spread', moves, copy_storage: true }, lifetimeForMoves(planned)]
 }
 
-/** @param {Pick<Vm, 'name' | 'uuid'>} vm @param {number | undefined} seconds */
-export const holdCommand = (vm, seconds) => ({ type: 'hold', vm: vm.name, uuid: vm.uuid, seconds })
+/** Returns one command that starts all these VMs on the best hosts. @param {Vm[]} vms that are shut off */
+export const bulkStartCommand = async (vms) => ({ type: 'spread', start: true, moves: await chooseHosts(vms) })
+
+/** A command names its first VM itself, and lists the others. @param {string} type @param {object[]} vms */
+export const commandForVms = (type, [first, ...others]) => ({ type, ...first, with: others.length > 0 ? others : undefined })
+
+/** @param {Pick<Vm, 'name' | 'uuid'>[]} vms @param {number | undefined} seconds */
+export const holdCommand = (vms, seconds) => ({ ...commandForVms('hold', vms.map(({ name, uuid }) => ({ vm: name, uuid }))), seconds })

@@ -1,11 +1,11 @@
 /** One host: how it is, and what runs there. */
-import { callSeldom, vmsOf } from './api.js'
+import { callBehind, callSeldom, vmsOf } from './api.js'
 import { chartsOf } from './charts.js'
 import { h } from './dom.js'
 import { count, memory, quantity } from './format.js'
 import { downCard, haOfHost, isLost, lossCards, protectionOf } from './ha.js'
 import { isDown, keeps, measures, speaks, stateOf, withRefusals } from './measures.js'
-import { badge, card, figures, heatBadge, longTable, orderButton, pageButton, table, vmLink } from './parts.js'
+import { badge, card, figures, heatBadge, longTable, orderButton, pageButton, reasonList, table, vmLink } from './parts.js'
 import { powerCard } from './power.js'
 import { hostTags, tagCard, tagText } from './tags.js'
 import { timelineCard } from './timeline.js'
@@ -63,6 +63,7 @@ export async function hostPage(view) {
     h('p', { id: 'commands' }, commands(host, view)),
     figures([...Object.values(measures).map(({ label, text }) => /** @type {[string, string]} */ ([label, text(host)])),
       ['Inlet air', quantity(host.temperature?.inlet_celsius, '°C')]]),
+    card('Why the host is in this state', reasonList(callBehind(`/v1/why?about=host/${encodeURIComponent(host.name)}`, undefined, view.redraw))),
     powerCard(view, host.name),
     charts,
     h('div', {}, pools),

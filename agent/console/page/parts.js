@@ -44,6 +44,14 @@ export const unready = (error) => (error ? h('p', { class: 'warning' }, sentence
 /** An agent's sentence, in which the plans that it names are links. @param {string | null | undefined} text */
 export const withPlans = (text) => sentence(text).split(/(?<=\bplan )([0-9a-f]{12})\b/).map((part, i) => (i % 2 ? planLink(part, part) : part))
 
+/** The agent's explanation of a VM or a host. @param {{reasons: import('./destinations.js').Reason[]} | Error | undefined} why */
+export function reasonList(why) {
+  /** @param {import('./destinations.js').Reason} reason */
+  const line = ({ code, message, remedy, plan }) => h('p', { 'data-code': code }, h('span', {}, sentence(message)),
+    plan && [' (', planLink(plan, 'plan'), ')'], remedy && [' ', h('code', {}, remedy)])
+  return why === undefined || why instanceof Error ? unready(why) : h('div', { id: 'reasons' }, why.reasons.map(line))
+}
+
 /** In place of the list of plans. @param {Error} error */
 export const plansUnread = (error) => ({ plans: [], unread: `Cannot load the plans. ${sentence(error.message)}` })
 

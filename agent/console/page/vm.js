@@ -4,11 +4,11 @@ import { agentTime, callBehind, vmNames, vmsOf } from './api.js'
 import { chartsOf } from './charts.js'
 import { destinationsCard } from './destinations.js'
 import { h } from './dom.js'
-import { memory, quantity, sentence } from './format.js'
+import { memory, quantity } from './format.js'
 import { haOfHost, protectionCard } from './ha.js'
 import { holdCard, readHolds } from './holds.js'
 import { actionsOf } from './measures.js'
-import { badge, card, figures, hostLink, planLink, table, unready } from './parts.js'
+import { badge, card, figures, hostLink, reasonList, table } from './parts.js'
 import { tagCard, tagsOf } from './tags.js'
 import { readTimeline, timelineOf } from './timeline.js'
 
@@ -16,14 +16,6 @@ import { readTimeline, timelineOf } from './timeline.js'
 
 /** For this long after a migration, the source may have reported the VM as gone before the destination has reported it. */
 const SETTLING = 8000
-
-/** @param {Vm} vm @param {import('./destinations.js').Why | Error | undefined} why */
-function whyHere(vm, why) {
-  /** @param {import('./destinations.js').Reason} reason */
-  const line = ({ code, message, remedy, plan }) => h('p', { 'data-code': code }, h('span', {}, sentence(message)),
-    plan && [' (', planLink(plan, 'plan'), ')'], remedy && [' ', h('code', {}, remedy)])
-  return card(['Why this VM is on ', hostLink(vm.host)], why === undefined || why instanceof Error ? unready(why) : h('div', { id: 'reasons' }, why.reasons.map(line)))
-}
 
 /** @param {NonNullable<Vm['disk_images']>} disks */
 function diskCard(disks) {
@@ -57,7 +49,7 @@ export async function vmPage(view) {
   return [
     h('h1', {}, h('bdi', {}, vm.name), ' ', badge(vm.availability ?? vm.state)),
     figures([['Cores in use', quantity(vm.cpu_used_cores, `of ${vm.vcpus ?? '?'}`)], ['Memory', memory(vm.memory_mib)], ['Owner', vm.owner ?? 'unknown']]),
-    whyHere(vm, why),
+    card(['Why this VM is on ', hostLink(vm.host)], reasonList(why)),
     h('div', {}, record && protectionCard(record, view)),
     obstacle ? card('Destinations', h('p', {}, obstacle)) : destinationsCard(view, vm, why),
     charts,

@@ -1,13 +1,13 @@
 /** The table of all VMs. Only one page of rows is drawn, so the number of VMs hardly affects its speed. */
-import { bulkMoveCommand, holdCommand, isShutOff, moveToBestHost } from './actions.js'
+import { bulkMoveCommand, bulkStartCommand, commandForVms, holdCommand, isShutOff, moveToBestHost } from './actions.js'
 import { callBehind } from './api.js'
 import { h } from './dom.js'
 import { byName, count, memory, quantity } from './format.js'
 import { choice, DURATIONS, field, form, submitButton } from './forms.js'
 import { protectionOf } from './ha.js'
-import { isReleasable, readHolds, release } from './holds.js'
+import { readHolds } from './holds.js'
 import { isHeld, KEEPERS, keeps } from './measures.js'
-import { badge, hostLink, pageButton, say, signed, submit, unready, vmLink } from './parts.js'
+import { ACCEPTED, badge, hostLink, pageButton, signed, unready, vmLink } from './parts.js'
 import { draftRule } from './rule.js'
 import { readTags, selectionPath, tagCommand, tagText } from './tags.js'
 
@@ -15,7 +15,7 @@ import { readTags, selectionPath, tagCommand, tagText } from './tags.js'
 /** @typedef {{title: string, value: (vm: Vm) => string | number, cell?: (vm: Vm) => Child}} Column */
 
 const PAGE = 50
-const SIGNED_MAX = 100 // the maximum number of VMs in an action that needs one signature per VM
+const SIGNED_MAX = 100 // the maximum number of VMs in one signed command
 const FIELDS = `name,uuid,host,state,availability,protected,owner,tags,vcpus,cpu_used_cores,memory_mib,hold_until,${KEEPERS}`
 
 /** @type {Column[]} */
@@ -80,47 +80,38 @@ function matching(all, view) {
   return rows.filter((row) => words.every((word) => has(row, word)))
 }
 
-/** Stops at the first failure. The remaining VMs stay selected. @param {Vm[]} vms @param {(vm: Vm) => Promise<unknown>} work */
-async function forEach(vms, work) {
-  if (vms.length > SIGNED_MAX) throw new Error(`This action needs a signature for each VM. Select at most ${SIGNED_MAX} VMs.`)
-  for (const [i, vm] of vms.entries()) {
-    say(`Signing for ${vm.name} (${i + 1} of ${vms.length}) …`)
-    await work(vm).catch((error) => Promise.reject(new Error(`${vm.name}: ${error.message} (${i} of ${count(vms.length, 'VM')} done)`)))
-    chosen.uuids.delete(vm.uuid)
-  }
-  return `Signed and accepted for ${count(vms.length, 'VM')}.`
+/** One signature covers all the VMs, which stay selected if it is refused. @param {Vm[]} vms @param {() => Promise<string>} sign */
+async function applyTo(vms, sign) {
+  if (vms.length > SIGNED_MAX) throw new Error(`One signature covers at most ${SIGNED_MAX} VMs. Select fewer.`)
+  const said = await sign()
+  for (const vm of vms) chosen.uuids.delete(vm.uuid)
+  return said
 }
 
 /** @param {View} view @param {Vm[]} vms @param {boolean} start */
 async function moveAll(view, vms, start) {
   const wrong = vms.find((vm) => isShutOff(vm) !== start)
   if (wrong) throw new Error(`${wrong.name} is ${start ? 'not ' : ''}shut off. Remove it from the selection.`)
-  const together = !start && vms.length > 1 && vms.length <= SIGNED_MAX && await bulkMoveCommand(vms)
-  if (together) {
-    const said = await signed(view, '/v1/migrations', ...together)
-    for (const vm of vms) chosen.uuids.delete(vm.uuid)
-    return said
-  }
-  const done = await forEach(vms, (vm) => moveToBestHost(view, vm))
+  if (vms.length > 1) return start ? signed(view, '/v1/migrations', await bulkStartCommand(vms)) : signed(view, '/v1/migrations', ...await bulkMoveCommand(vms))
+  await moveToBestHost(view, /** @type {Vm} */ (vms[0]))
   location.hash = '#/plans'
-  return done
+  return ACCEPTED
 }
 
 /** @param {View} view @param {Vm[]} vms */
 async function releaseAll(view, vms) {
-  const holds = (await readHolds()).filter(isReleasable)
-  const held = new Set(holds.map((hold) => hold.uuid))
-  const affected = vms.filter((vm) => held.has(vm.uuid))
-  return affected.length === 0 ? 'None of these VMs has a hold that the console can release.' : forEach(affected, (vm) => release(view, holds, vm.uuid))
+  const holds = await readHolds()
+  const releases = vms.flatMap((vm) => holds.find((hold) => hold.release?.uuid === vm.uuid)?.release ?? [])
+  return releases.length === 0 ? 'None of these VMs has a hold that the console can release.' : signed(view, '/v1/holds', commandForVms('release-all', releases))
 }
 
 /** @type {Record<string, {label: string, type: string, fields?: Child, run: (view: View, vms: Vm[], entered: import('./forms.js').Entered) => Promise<string>}>} */
 const ACTIONS = {
-  move: { type: 'migrate', label: 'Migrate to the best hosts', run: (view, vms) => moveAll(view, vms, false) },
-  start: { type: 'migrate', label: 'Start on the best hosts', run: (view, vms) => moveAll(view, vms, true) },
+  move: { type: 'migrate', label: 'Migrate to the best hosts', run: (view, vms) => applyTo(vms, () => moveAll(view, vms, false)) },
+  start: { type: 'migrate', label: 'Start on the best hosts', run: (view, vms) => applyTo(vms, () => moveAll(view, vms, true)) },
   hold: { type: 'hold', label: 'Hold on their hosts', fields: choice('For', 'seconds', DURATIONS),
-    run: (view, vms, { number }) => forEach(vms, (vm) => submit(view, '/v1/holds', holdCommand(vm, number('seconds')))) },
-  release: { type: 'release-all', label: 'Release their holds', run: releaseAll },
+    run: (view, vms, { number }) => applyTo(vms, () => signed(view, '/v1/holds', holdCommand(vms, number('seconds')))) },
+  release: { type: 'release-all', label: 'Release their holds', run: (view, vms) => applyTo(vms, () => releaseAll(view, vms)) },
   tag: { type: 'config-set', label: 'Set a tag', fields: field('Tag', 'tag', { placeholder: 'key=value', required: true }),
     run: async (view, vms, { text }) => signed(view, '/v1/config', tagCommand('vm', vms.map((vm) => vm.uuid), await readTags(text('tag')))) },
   rule: { type: 'rule-add', label: 'Add a rule for them', run: async (_view, vms) => draftRule(vms) },

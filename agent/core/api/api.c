@@ -19,6 +19,7 @@
 #include "agent/core/api/progress.h"
 #include "agent/core/api/selection.h"
 #include "agent/core/api/timeline.h"
+#include "agent/core/api/why.h"
 #include "agent/core/api/why_vm.h"
 #include "agent/core/plan/plan.h"
 #include "proto/base/texts.h"
@@ -277,6 +278,7 @@ static const struct route {
     {"GET", "/v1/vms/*/places", .place = SHELL},
     {"GET", "/v1/vms/*/definition", PLANNER, .show = api_show_definition},
     {"GET", "/v1/vms/*/why", PLANNER, .post = api_explain_vm},
+    {"GET", "/v1/why", PLANNER, .post = api_explain},
     {"GET", "/v1/incidents", BETTER, .get = api_show_incidents, .reads_fleet = true},
     {"GET", "/v1/ha", PLANNER, .show = api_show_ha, .reads_fleet = true},
     {"GET", "/v1/leftovers", BETTER, .get = api_show_leftovers, .reads_fleet = true},

@@ -18,6 +18,7 @@
 #include "agent/core/state/cluster.h"
 #include "agent/core/state/policy_level.h"
 #include "agent/core/state/revision.h"
+#include "agent/core/state/several_vms.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
@@ -73,6 +74,17 @@ static int check_order(const struct api_context *c, const struct admin_command *
         return err_set(err, ERR_NOT_FOUND,
                        "VM %s (%s) is not on any known host; try: skein vm list",
                        order->vm[0] != '\0' ? order->vm : "?", order->uuid);
+    return 0;
+}
+
+/* The same for the further VMs of a hold or a release. */
+static int check_further_vms(const struct api_context *c, const json_t *command, struct err *err)
+{
+    JSON_EACH (vm, json_at(command, "with"))
+        if (view_vm(c->view, text_of(vm, "uuid"), NULL) == NULL)
+            return err_set(err, ERR_NOT_FOUND,
+                           "VM %s (%s) is not on any known host; try: skein vm list",
+                           text_or(vm, "vm", "?"), text_of(vm, "uuid"));
     return 0;
 }
 
@@ -202,7 +214,8 @@ static int admit_admin(const struct api_context *c, const struct trust_command *
         json_object_set_new(call->answer, "until", json_string(TIME_TEXT(order->until)));
     if (!api_leads(c))
         return 0;
-    if (check_order(c, order, err) < 0 || read_force(c, t, call, err) < 0)
+    if (check_order(c, order, err) < 0 || check_further_vms(c, t->command, err) < 0 ||
+        read_force(c, t, call, err) < 0)
         return -(int)err->code;
     if (order->verb == ADMIN_FREEZE && !order->keeps_ha)
         name_woken_voter(c, call->answer);
@@ -329,7 +342,8 @@ static int admit_in_family(const struct api_context *c, const struct trust_comma
         return -(int)err->code;
     if (!api_leads(c))
         return 0;
-    if (policy_level_check_version(c->state, t->command, err) < 0)
+    if (policy_level_check_version(c->state, t->command, err) < 0 ||
+        several_vms_check_version(c->state, t->command, err) < 0)
         return -(int)err->code;
     return revision_check(c->state, t->command, c->step->now.wall, err);
 }

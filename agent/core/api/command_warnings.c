@@ -4,7 +4,9 @@
 #include "agent/core/api/selection.h"
 #include "agent/core/api/warnings.h"
 #include "agent/core/fleet/reports.h"
+#include "agent/core/orders/admin_vms.h"
 #include "agent/core/orders/tags.h"
+#include "agent/core/progress/progress.h"
 #include "agent/core/state/policy_level.h"
 #include "planner/core/model/tag_values.h"
 #include "proto/canon.h"
@@ -70,20 +72,36 @@ static msec end_of_command(const struct preview *p)
     return p->now + json_integer_at_path(p->command, "seconds") * 1000;
 }
 
+static bool is_same_hold(const Skein__Hold *a, const Skein__Hold *b)
+{
+    return a != NULL && a->until_ms == b->until_ms && a->vote->at_ms == b->vote->at_ms &&
+           text_is(a->vote->person, b->vote->person);
+}
+
+/* The VMs that one earlier command holds share a warning. */
 static void check_hold(const struct preview *p)
 {
-    const Skein__Hold *old =
-        admin_hold(state_admin(p->c->state), text_of(p->command, "uuid"), p->now);
-    if (old == NULL)
-        return;
-    const char *until = TIME_TEXT((msec)old->until_ms / 1000 * 1000);
-    if (is_foreign(p, old->vote)) {
-        _cleanup_(freep) char *what = xasprintf("the hold of %s until %s", old->vm, until);
-        warn_of_replacement(p, what, old->vote);
-    } else if (json_path_equals(p->command, "type", "hold") &&
-               end_of_command(p) < (msec)old->until_ms) {
-        api_warn(p->warnings, WARNING_SHORTENS_HOLD,
-                 "this shortens your hold of %s, which lasts until %s", old->vm, until);
+    const struct admin *admin = state_admin(p->c->state);
+    _cleanup_json_ json_t *parts = admin_split_by_vm(p->command);
+    JSON_EACH (part, parts) {
+        const Skein__Hold *old = admin_hold(admin, text_of(part, "uuid"), p->now);
+        struct progress_names vms = {0};
+        if (old == NULL)
+            continue;
+        JSON_EACH (other, parts) {
+            const Skein__Hold *hold = admin_hold(admin, text_of(other, "uuid"), p->now);
+            if (is_same_hold(hold, old))
+                progress_add_name(&vms, hold->vm);
+        }
+        const char *until = TIME_TEXT((msec)old->until_ms / 1000 * 1000);
+        if (is_foreign(p, old->vote)) {
+            _cleanup_(freep) char *what = xasprintf("the hold of %s until %s", vms.text, until);
+            warn_of_replacement(p, what, old->vote);
+        } else if (json_path_equals(p->command, "type", "hold") &&
+                   end_of_command(p) < (msec)old->until_ms) {
+            api_warn(p->warnings, WARNING_SHORTENS_HOLD,
+                     "this shortens your hold of %s, which lasts until %s", vms.text, until);
+        }
     }
 }
 

@@ -104,6 +104,26 @@ static void add_backup(const json_t *vm, json_t *list)
     }
 }
 
+/* Gives each row from `first` on the members of the "release-all" command that ends it. A release
+ * must stay in effect until the cooldown would have ended. */
+static void add_release(const struct api_context *c, json_t *list, size_t first)
+{
+    const json_t *vm = json_array_get(list, first);
+    _cleanup_json_ json_t *release =
+        json_pack("{s:O, s:O}", "vm", json_at(vm, "vm"), "uuid", json_at(vm, "uuid"));
+    for (size_t i = first; i < json_array_size(list); i++) {
+        json_t *row = json_array_get(list, i);
+        msec seconds = sat_sub(time_at(row, "until"), c->step->now.wall) / 1000 + 1;
+        if (json_path_equals(row, "source", "cooldown") && seconds > ADMIN_RELEASE_MIN_S)
+            json_put_integer(release, "seconds", MIN(seconds, (msec)ADMIN_HOLD_MAX_S));
+        if (json_path_equals(row, "source", "metadata"))
+            json_put_text(release, "metadata_until", text_at(row, "until"));
+        /* Only the VM's host can end the hold of a backup. */
+        json_object_set(row, "release",
+                        json_path_equals(row, "source", "backup") ? json_null() : release);
+    }
+}
+
 json_t *api_list_holds(const struct api_context *c, const json_t *vms)
 {
     _cleanup_json_ json_t *duty = leader_status(c->duty);
@@ -112,6 +132,7 @@ json_t *api_list_holds(const struct api_context *c, const json_t *vms)
     size_t n_failed = setbacks(c->state, c->step->now.wall, &failed);
     json_t *list = json_array();
     JSON_EACH (vm, vms) {
+        size_t first = json_array_size(list);
         add_holds(c, vm, list);
         add_cooldown(c, vm, policy, list);
         add_backup(vm, list);
@@ -119,6 +140,8 @@ json_t *api_list_holds(const struct api_context *c, const json_t *vms)
             if (strcmp(failed[k].uuid, text_of(vm, "uuid")) == 0)
                 add_row(list, vm, "failure", failed[k].until,
                         json_sprintf("failed migrations in a row: %u", failed[k].failures));
+        if (json_array_size(list) > first)
+            add_release(c, list, first);
     }
     return list;
 }

@@ -26,23 +26,6 @@ struct subject {
 
 /* ---- the present host ---- */
 
-static double get_number(const json_t *doc, const char *path)
-{
-    return json_number_value(json_at(doc, path));
-}
-
-static void describe_load(const json_t *host, struct buf *text)
-{
-    if (!json_is_number(json_at(host, "cpu.used_cores")))
-        return;
-    buf_addf(text, ", which has %.1f of %g cores in use, %.1f of %.1f GiB allocated",
-             get_number(host, "cpu.used_cores"), get_number(host, "cpu.cores"),
-             get_number(host, "memory.allocated_mib") / 1024,
-             get_number(host, "memory.capacity_mib") / 1024);
-    if (json_is_number(json_at(host, "temperature.cpu_celsius")))
-        buf_addf(text, ", CPU at %.0f C", get_number(host, "temperature.cpu_celsius"));
-}
-
 static void add_place(const struct subject *s)
 {
     _cleanup_(buf_done) struct buf load = {0};
@@ -52,7 +35,8 @@ static void add_place(const struct subject *s)
         buf_adds(&load, ", which does not report its VMs");
     else if (api_show_hosts(s->c, &(struct api_request){.query = ""}, &hosts, &(struct err){0}) ==
              0)
-        describe_load(json_find_object_by_string(json_at(hosts, "hosts"), "name", host), &load);
+        reasons_describe_load(json_find_object_by_string(json_at(hosts, "hosts"), "name", host),
+                              ", which has ", &load);
     reasons_add(s->answer, "host", NULL, "%s (%s) is on %s%s.", s->name,
                 text_or(s->vm, "availability", text_or(s->vm, "state", "unknown")), host,
                 or_empty(load.data));
@@ -60,22 +44,6 @@ static void add_place(const struct subject *s)
 }
 
 /* ---- plans, holds and freezes ---- */
-
-/* Returns true if the cluster is frozen or the policies are paused. */
-static bool add_freeze_and_pause(const struct subject *s)
-{
-    const json_t *freeze = json_array_get(json_at(s->status, "freezes"), 0);
-    const Skein__Vote *pause = library_get_policy_pause_command(state_library(s->c->state));
-    if (freeze != NULL)
-        reasons_add(s->answer, "frozen", "skein unfreeze",
-                    "No migration starts, because %s has frozen the cluster until %s.",
-                    text_of(freeze, "person"), text_of(freeze, "until"));
-    if (pause != NULL)
-        reasons_add(s->answer, "policies-paused", "skein policy resume",
-                    "No policy acts, because %s paused the policies at %s.", pause->person,
-                    TIME_TEXT((msec)pause->at_ms));
-    return freeze != NULL || pause != NULL;
-}
 
 /* A plan with another destination does not answer a question about one host. */
 static const struct plan_move *find_open_action(const struct subject *s, const struct plan *plan)
@@ -118,7 +86,7 @@ static void add_plan(const struct subject *s, const struct plan *plan, const str
         reasons_add(s->answer, "plan-waits", NULL, "The plan waits: %s",
                     text_at(doc, "gate.message"));
     if (json_array_size(json_at(s->status, "freezes")) > 0)
-        add_freeze_and_pause(s);
+        reasons_add_freeze_and_pause(s->answer, s->c, s->status);
     if (plan_state_waits(plan->state))
         json_put_string(added, "remedy", SHELL("skein plan approve %s", id));
     reasons_suggest(s->answer, text_at(added, "remedy"));
@@ -388,7 +356,7 @@ static void explain_active(const struct subject *s)
     bool can_move = add_hosts(s);
     bool may_copy = check_local_disk(s, false);
     bool is_held = add_holds(s);
-    bool is_stopped = add_freeze_and_pause(s);
+    bool is_stopped = reasons_add_freeze_and_pause(s->answer, s->c, s->status);
     if (can_move && may_copy && !is_held && !is_stopped)
         add_policies(s);
     _cleanup_(buf_done) struct buf command = {0};

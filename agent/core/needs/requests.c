@@ -164,7 +164,7 @@ static msec plan_users_request(struct needs_pass *pass, const struct need *need)
     struct requests *r = &pass->needs->requests;
     if (!needs_can_plan_request(pass) || awaits_report_before_wake(pass, request))
         return NEED_KEEPS_TURN;
-    if (start_request_is(request->parameters))
+    if (start_request_is(request->parameters) || spread_request_starts_vms(request->vote))
         plan_start(pass, need);
     else if (needs_plan_request(pass, need, request->vote->person,
                                 users_request(pass->state, request)) == 0)

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/core/orders/admin.h"
+#include "agent/core/orders/admin_vms.h"
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
 
@@ -150,6 +151,27 @@ static int read_rest(const json_t *command, struct admin_command *c, struct err 
     return err_set(err, ERR_UNSUPPORTED, "command: the command type is unknown to this version");
 }
 
+/* The further VMs of a hold or a release (admin_vms.h). */
+static int check_vm_list(const json_t *command, struct err *err)
+{
+    const json_t *with = json_at(command, "with");
+    if (with == NULL)
+        return 0;
+    if (json_array_size(with) == 0 || json_array_size(with) > ADMIN_WITH_MAX)
+        return err_set(err, ERR_INVALID, "command: \"with\" must list 1 to %d VMs", ADMIN_WITH_MAX);
+    JSON_EACH (item, with) {
+        const char *uuid = text_of(item, "uuid");
+        if (command_item(item, text_of(command, "type"), "with", err) < 0)
+            return -(int)err->code;
+        if (!uuid_is_valid(uuid))
+            return err_set(err, ERR_INVALID, "command: each item of \"with\" needs a \"uuid\"");
+        if (json_path_equals(command, "uuid", uuid) ||
+            json_find_object_by_string(with, "uuid", uuid) != item)
+            return err_set(err, ERR_INVALID, "command: VM %s is named twice", uuid);
+    }
+    return 0;
+}
+
 int admin_read(const struct trust_command *t, struct admin_command *ret, struct err *err)
 {
     struct admin_command *c = ret;
@@ -162,5 +184,7 @@ int admin_read(const struct trust_command *t, struct admin_command *ret, struct 
     if (verb < 0)
         return verb;
     c->verb = (enum admin_verb)verb;
+    if (check_vm_list(t->command, err) < 0)
+        return -(int)err->code;
     return read_rest(t->command, c, err);
 }

@@ -1,8 +1,11 @@
 /* admin_image.c - all orders for the state's image, and for those who do not vote. */
 #include "agent/core/orders/admin_priv.h"
+#include "agent/core/orders/admin_vms.h"
 #include "agent/core/orders/roll.h"
 #include "agent/core/orders/scheduled_drain.h"
+#include "proto/canon.h"
 #include "proto/codec.h"
+#include "proto/json_read.h"
 
 void admin_image(const struct admin *a, Skein__StateImage *m)
 {
@@ -80,6 +83,34 @@ int admin_restore(struct admin *a, const Skein__StateImage *m, struct err *err)
 
 /* ---- for those who do not vote ---- */
 
+static bool has_same_envelope(const Skein__Vote *a, const Skein__Vote *b)
+{
+    return a->at_ms == b->at_ms && a->envelope.len == b->envelope.len &&
+           memcmp(a->envelope.data, b->envelope.data, a->envelope.len) == 0;
+}
+
+/* A bulletin must fit into one frame, so it has the envelope of several VMs only once. The votes of
+ * the later VMs have no envelope, and their "digest" is the UUID of the VM whose vote has it. */
+static Skein__Hold **copy_for_bulletin(const struct holds *list, size_t *ret_n)
+{
+    Skein__Hold **copies = xcalloc(list->n, sizeof(Skein__Hold *));
+    for (size_t i = 0; i < list->n; i++) {
+        Skein__Hold hold = *list->items[i];
+        Skein__Vote vote = *hold.vote;
+        size_t first = 0;
+        while (!has_same_envelope(list->items[first]->vote, &vote))
+            first++;
+        if (first < i) {
+            vote.has_envelope = false;
+            vote.digest = list->items[first]->uuid;
+        }
+        hold.vote = &vote;
+        copies[i] = CODEC_COPY(&hold);
+    }
+    *ret_n = list->n;
+    return copies;
+}
+
 Skein__Bulletin *admin_bulletin(const struct admin *a, const char *host, uint64_t index)
 {
     Skein__Bulletin *b = codec_new_message(&skein__bulletin__descriptor);
@@ -87,9 +118,9 @@ Skein__Bulletin *admin_bulletin(const struct admin *a, const char *host, uint64_
     size_t at = admin_host_place(a, host);
     b->hosts = messages_copy(a->hosts + at, admin_find_host(a, host) != NULL, &b->n_hosts);
     b->freezes = messages_copy(a->freezes, a->n_freezes, &b->n_freezes);
-    b->holds = messages_copy(a->holds.items, a->holds.n, &b->n_holds);
+    b->holds = copy_for_bulletin(&a->holds, &b->n_holds);
     b->exceptions = messages_copy(a->exceptions.items, a->exceptions.n, &b->n_exceptions);
-    b->releases = messages_copy(a->releases.items, a->releases.n, &b->n_releases);
+    b->releases = copy_for_bulletin(&a->releases, &b->n_releases);
     /* Who left is the planner's business, and may be long. */
     for (size_t i = 0; i < b->n_hosts; i++) {
         codec_free_message_list(TAKE_PTR(b->hosts[i]->departures), b->hosts[i]->n_departures);
@@ -98,24 +129,30 @@ Skein__Bulletin *admin_bulletin(const struct admin *a, const char *host, uint64_
     return b;
 }
 
-static int read_applied(const struct trust_command *c, msec at, struct admin_command *ret,
-                        struct err *err)
+/* uuid selects one VM of a command that names several, and may be NULL. */
+static int read_applied(const struct trust_command *c, msec at, const char *uuid,
+                        struct admin_command *ret, struct err *err)
 {
     if (text_is(command_type(c), SCHEDULED_DRAIN_TYPE))
         return scheduled_drain_read(c, at, ret, err);
-    return admin_read(c, ret, err);
+    if (admin_read(c, ret, err) < 0)
+        return -(int)err->code;
+    _cleanup_json_ json_t *parts = admin_split_by_vm(c->command);
+    json_t *part = uuid != NULL ? json_find_object_by_string(parts, "uuid", uuid) : NULL;
+    return part != NULL ? admin_read_part(c, part, ret, err) : 0;
 }
 
 /* Did a person sign this, and was it valid when it was applied? */
 static bool verifies(const Skein__Vote *v, const struct trust *trust, const char *cluster_uuid,
-                     msec wall, struct admin_command *ret)
+                     msec wall, const char *uuid, struct admin_command *ret)
 {
     struct err err;
     _cleanup_(trust_command_done) struct trust_command c = {0};
     return vote_is_whole(v) && (msec)v->at_ms <= wall &&
            command_open(trust, cluster_uuid, v->envelope.data, v->envelope.len, (msec)v->at_ms, &c,
                         &err) == 0 &&
-           read_applied(&c, (msec)v->at_ms, ret, &err) == 0 && strcmp(ret->person, v->person) == 0;
+           read_applied(&c, (msec)v->at_ms, uuid, ret, &err) == 0 &&
+           strcmp(ret->person, v->person) == 0;
 }
 
 /* Is that what the command says? */
@@ -160,6 +197,22 @@ static bool has_hold(const struct holds *list, const Skein__Hold *hold)
     return known != NULL && codec_equal(&known->base, &hold->base);
 }
 
+/* Undoes copy_for_bulletin() for one hold. The result borrows from the list and from *vote. */
+static Skein__Hold complete_hold(Skein__Hold *const *list, size_t i, Skein__Vote *vote)
+{
+    Skein__Hold hold = *list[i];
+    if (hold.vote == NULL || hold.vote->digest == NULL)
+        return hold;
+    for (size_t k = 0; k < i; k++) {
+        if (list[k]->vote == NULL || !text_is(list[k]->uuid, hold.vote->digest))
+            continue;
+        *vote = *list[k]->vote;
+        hold.vote = vote;
+        break;
+    }
+    return hold;
+}
+
 void admin_learn(struct admin *a, const Skein__Bulletin *b, const struct trust *trust,
                  const char *cluster_uuid, msec wall)
 {
@@ -171,7 +224,7 @@ void admin_learn(struct admin *a, const Skein__Bulletin *b, const struct trust *
     if (verified.trust_version != a->trust_version)
         admin_clear(&verified);
     for (size_t i = 0; i < b->n_hosts; i++)
-        if (verifies(b->hosts[i]->vote, trust, cluster_uuid, wall, c) &&
+        if (verifies(b->hosts[i]->vote, trust, cluster_uuid, wall, NULL, c) &&
             b->hosts[i]->host != NULL && texts_contain_n(c->hosts, c->n_hosts, b->hosts[i]->host) &&
             admin_state_after(c->verb) == b->hosts[i]->state &&
             restore_host(a, b->hosts[i], &err) == 0)
@@ -180,24 +233,29 @@ void admin_learn(struct admin *a, const Skein__Bulletin *b, const struct trust *
         else
             learn_taken(a, b->hosts[i], trust, cluster_uuid, wall);
     for (size_t i = 0; i < b->n_freezes; i++)
-        if (verifies(b->freezes[i]->vote, trust, cluster_uuid, wall, c) &&
+        if (verifies(b->freezes[i]->vote, trust, cluster_uuid, wall, NULL, c) &&
             c->verb == ADMIN_FREEZE && (msec)b->freezes[i]->until_ms == c->until &&
             (b->freezes[i]->keeps_ha != 0) == c->keeps_ha)
             restore_freeze(a, b->freezes[i], &err);
-    for (size_t i = 0; i < b->n_holds; i++)
-        if (has_hold(&verified.holds, b->holds[i]) ||
-            (verifies(b->holds[i]->vote, trust, cluster_uuid, wall, c) && c->verb == ADMIN_HOLD &&
-             is_signed(b->holds[i], c)))
-            restore_hold(&a->holds, b->holds[i], &err);
-    for (size_t i = 0; i < b->n_releases; i++)
-        if (has_hold(&verified.releases, b->releases[i]) ||
-            (verifies(b->releases[i]->vote, trust, cluster_uuid, wall, c) &&
-             c->verb == ADMIN_RELEASE_ALL && is_signed(b->releases[i], c) &&
-             b->releases[i]->since_ms == b->releases[i]->vote->at_ms))
-            restore_hold(&a->releases, b->releases[i], &err);
+    for (size_t i = 0; i < b->n_holds; i++) {
+        Skein__Vote vote;
+        const Skein__Hold h = complete_hold(b->holds, i, &vote);
+        if (has_hold(&verified.holds, &h) ||
+            (verifies(h.vote, trust, cluster_uuid, wall, h.uuid, c) && c->verb == ADMIN_HOLD &&
+             is_signed(&h, c)))
+            restore_hold(&a->holds, &h, &err);
+    }
+    for (size_t i = 0; i < b->n_releases; i++) {
+        Skein__Vote vote;
+        const Skein__Hold h = complete_hold(b->releases, i, &vote);
+        if (has_hold(&verified.releases, &h) ||
+            (verifies(h.vote, trust, cluster_uuid, wall, h.uuid, c) &&
+             c->verb == ADMIN_RELEASE_ALL && is_signed(&h, c) && h.since_ms == h.vote->at_ms))
+            restore_hold(&a->releases, &h, &err);
+    }
     for (size_t i = 0; i < b->n_exceptions; i++)
         if (has_hold(&verified.exceptions, b->exceptions[i]) ||
-            (verifies(b->exceptions[i]->vote, trust, cluster_uuid, wall, c) &&
+            (verifies(b->exceptions[i]->vote, trust, cluster_uuid, wall, NULL, c) &&
              c->verb == ADMIN_EXCEPT && is_signed(b->exceptions[i], c)))
             restore_hold(&a->exceptions, b->exceptions[i], &err);
 }

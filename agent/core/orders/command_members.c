@@ -1,6 +1,7 @@
 /* command_members.c - the typed members of each row of command_types.h.
  * After a change, update docs/openapi.json: build/tests/test_agent_core_openapi --write */
 #include "agent/core/base/hv.h"
+#include "agent/core/orders/admin_vms.h"
 #include "agent/core/orders/cluster_command.h"
 #include "agent/core/orders/command_schema.h"
 #include "agent/core/orders/gate.h"
@@ -146,7 +147,8 @@ MEMBERS(spread_move_members,
 MEMBERS(spread_members,
     OBJECTS("moves", "The migrations from a preview of the kind spread. The plan omits those that are no longer possible.",
             REQUIRED, .min = 1, .max = PLAN_SPREAD_MOVES_MAX, .members = spread_move_members),
-    FLAG("copy_storage", "Copy local disks, unless storage.local is stay."));
+    FLAG("copy_storage", "Copy local disks, unless storage.local is stay."),
+    FLAG("start", "Start these shut-off VMs on their destinations instead. The plan has all of them, or is refused."));
 
 MEMBERS(parameters_members,
     TEXT("mode", "The migration mode. storage requires pool and one disk.", .choices = &(MIGRATE_MODES(AS_WORD))[1]),
@@ -251,13 +253,20 @@ MEMBERS(freeze_members,
 
 MEMBERS(unfreeze_members, TEXT("freeze", "The freeze's ID (default: all).", .max = DIGEST_BYTES));
 
-MEMBERS(hold_members, VM, DURATION(ADMIN_HOLD_MAX_S), EXPECTED);
+#define WITH(items) \
+    OBJECTS("with", "Further VMs, each once. The command applies to all its VMs, or to none.", .min = 1, \
+            .max = ADMIN_WITH_MAX, .members = (items))
 
-MEMBERS(release_all_members,
-    VM,
-    EXPECTED,
-    COUNT("seconds", ADMIN_HOLD_MAX_S, "How long the release is stored (at least one day)."),
-    TEXT("metadata_until", "The end of the hold in the VM's metadata.", .format = &date_time));
+MEMBERS(hold_members, VM, DURATION(ADMIN_HOLD_MAX_S), WITH(vm_members), EXPECTED);
+
+#define RELEASED_VM \
+    VM, \
+    COUNT("seconds", ADMIN_HOLD_MAX_S, "How long the release is stored (at least one day)."), \
+    TEXT("metadata_until", "The end of the hold in the VM's metadata.", .format = &date_time)
+
+MEMBERS(released_vm_members, RELEASED_VM);
+
+MEMBERS(release_all_members, RELEASED_VM, WITH(released_vm_members), EXPECTED);
 
 MEMBERS(except_members,
     VM,

@@ -3,9 +3,21 @@
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
 
+/* A defined VM starts on its destination, after its definition has moved there. */
+static bool start_allows(const struct plan_move *move)
+{
+    if (move->type == PLAN_START)
+        return move->definition == NULL && !move->autostart;
+    if (move->type != PLAN_MIGRATE || move->how.mode != MIGRATE_OFFLINE)
+        return false;
+    return move->how.storage == MIGRATE_STORAGE_NONE && move->how.accepted == 0;
+}
+
 /* Returns true if a signed spread allows this kind of action, whatever its VM and host. */
 static bool spread_allows(const json_t *command, const struct plan_move *move)
 {
+    if (json_path_is_true(command, "start"))
+        return start_allows(move);
     if (move->type != PLAN_MIGRATE || move->how.mode == MIGRATE_OFFLINE)
         return false;
     if (move->how.accepted != 0)
@@ -16,6 +28,9 @@ static bool spread_allows(const json_t *command, const struct plan_move *move)
 /* {"moves": [{"uuid", "to"}]} of a signed rollback or spread: is this one among them? */
 static bool names_move(enum gate_verb verb, const json_t *command, const struct plan_move *m)
 {
+    /* As for one VM, the plan first wakes the hosts that the starts need. */
+    if (verb == GATE_SPREAD && m->type == PLAN_WAKE)
+        return json_path_is_true(command, "start");
     if (verb == GATE_SPREAD && !spread_allows(command, m))
         return false;
     JSON_EACH (move, json_object_get(command, "moves"))

@@ -17,12 +17,23 @@ bool spread_request_caused(const struct plan *p)
     return false;
 }
 
+static json_t *load_command(const Skein__Vote *vote)
+{
+    if (!vote->has_command)
+        return NULL;
+    return json_loadb((const char *)vote->command.data, vote->command.len, 0, NULL);
+}
+
+bool spread_request_starts_vms(const Skein__Vote *vote)
+{
+    _cleanup_json_ json_t *command = spread_request_is(vote) ? load_command(vote) : NULL;
+    return json_path_is_true(command, "start");
+}
+
 json_t *spread_request_to_planning_request(const Skein__Vote *vote)
 {
-    _cleanup_json_ json_t *command = NULL;
+    _cleanup_json_ json_t *command = load_command(vote);
     json_t *moves = json_array();
-    if (vote->has_command)
-        command = json_loadb((const char *)vote->command.data, vote->command.len, 0, NULL);
     JSON_EACH (move, json_at(command, "moves"))
         json_array_append_new(
             moves, json_pack("{s:s, s:s}", "vm", text_of(move, "uuid"), "to", text_of(move, "to")));

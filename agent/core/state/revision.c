@@ -1,5 +1,6 @@
 #include "agent/core/state/revision.h"
 
+#include "agent/core/orders/admin_vms.h"
 #include "agent/core/orders/command_schema.h"
 #include "agent/core/state/policy_level.h"
 #include "agent/core/state/version.h"
@@ -74,8 +75,11 @@ json_t *revision_of_subject(const struct state *st, const json_t *command, msec 
         JSON_EACH_MEMBER (key, value, json_at(command, "values"))
             add_signature(&r, key, settings_vote(state_settings(st), key));
     } else if (family == FAMILY_ADMIN) {
-        const Skein__Hold *hold = admin_hold(state_admin(st), text_of(command, "uuid"), wall);
-        add_signature(&r, "hold", hold != NULL ? hold->vote : NULL);
+        _cleanup_(json_decrefp) json_t *parts = admin_split_by_vm(command);
+        JSON_EACH (part, parts) {
+            const Skein__Hold *hold = admin_hold(state_admin(st), text_of(part, "uuid"), wall);
+            add_signature(&r, text_of(part, "uuid"), hold != NULL ? hold->vote : NULL);
+        }
     } else if (family == FAMILY_RULEBOOK) {
         const char *name = text_or(command, "rule.name", text_of(command, "rule"));
         const Skein__Rule *rule = rulebook_find_rule(state_rulebook(st), name);

@@ -1,5 +1,6 @@
 /* state/votes.c - people's commands: verified, counted, never taken twice. */
 #include "agent/core/ha/failures.h"
+#include "agent/core/orders/admin_vms.h"
 #include "agent/core/orders/spread_request.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/orders/tags.h"
@@ -9,6 +10,7 @@
 #include "agent/core/state/replay_list.h"
 #include "agent/core/state/revision.h"
 #include "agent/core/state/scheduled_drains.h"
+#include "agent/core/state/several_vms.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/base/shell.h"
 #include "proto/base/tidy.h"
@@ -526,12 +528,44 @@ static void omit_hosts_that_stay_in_maintenance(const struct state *st, struct a
     drain->n_hosts = kept;
 }
 
+/* Records an applied command, or one VM's part of it. */
+static void note_order(struct state *st, const struct admin_command *c)
+{
+    for (size_t i = 0; c->verb == ADMIN_HOLD && i < st->n_plans; i++)
+        admin_hold_after(st->admin, c->uuid, st->plans[i]->made_at);
+    timeline_note_command(st->timeline, c, st->last.at);
+    st->last.kind = STATE_ADMIN;
+    st->last.admin = c->verb;
+    set_text(st->last.reason, sizeof st->last.reason, c->reason);
+}
+
+static int apply_to_vms(struct state *st, const struct trust_command *t,
+                        const Skein__EnvelopePut *put, struct err *err)
+{
+    _cleanup_(freep) struct admin_command *c = xmalloc(sizeof *c);
+    _cleanup_json_ json_t *parts = admin_split_by_vm(t->command);
+    _cleanup_(buf_done) struct buf about = {0};
+    if (admin_apply_to_vms(st->admin, t, &put->envelope, st->last.at, err) < 0)
+        return -(int)err->code;
+    buf_addf(&about, "%zu VMs:", json_array_size(parts));
+    JSON_EACH_AT (i, part, parts) {
+        admin_read_part(t, part, c, err); /* it was read before it was applied */
+        note_order(st, c);
+        buf_addf(&about, "%s %s", i > 0 ? "," : "", c->vm[0] != '\0' ? c->vm : c->uuid);
+    }
+    text_cut(about.data, sizeof st->last.about - 1);
+    set_text(st->last.about, sizeof st->last.about, about.data);
+    return 0;
+}
+
 static int apply_admin(struct state *st, const struct trust_command *t,
                        const Skein__EnvelopePut *put, struct err *err)
 {
     _cleanup_(freep) struct admin_command *c = xcalloc(1, sizeof *c);
     if (admin_read(t, c, err) < 0)
         return -(int)err->code;
+    if (json_at(t->command, "with") != NULL)
+        return apply_to_vms(st, t, put, err);
     if (c->verb == ADMIN_RESTORE && put->leaving) /* else not all voters would */
         note_leaving(st, c);
     _cleanup_json_ json_t *scheduled = state_list_started_drains(st);
@@ -542,19 +576,14 @@ static int apply_admin(struct state *st, const struct trust_command *t,
         0)
         return -(int)err->code;
     state_drop_ended_drains(st, scheduled);
-    for (size_t i = 0; c->verb == ADMIN_HOLD && i < st->n_plans; i++)
-        admin_hold_after(st->admin, c->uuid, st->plans[i]->made_at);
     /* Admin only: `skein host remove` */
     bool is_removal =
         c->verb == ADMIN_RESTORE && c->no_return && text_is(c->reason, REMOVAL_REASON);
     for (size_t i = 0; is_removal && (t->roles & TRUST_ADMIN) != 0 && i < c->n_hosts; i++)
         state_set_host_phase(st, c->hosts[i], HOST_PHASE(REMOVED));
-    timeline_note_command(st->timeline, c, st->last.at);
-    st->last.kind = STATE_ADMIN;
-    st->last.admin = c->verb;
+    note_order(st, c);
     st->last.is_forced = json_is_true(json_object_get(t->command, "force"));
     describe(c, st->last.about, sizeof st->last.about);
-    set_text(st->last.reason, sizeof st->last.reason, c->reason);
     return 0;
 }
 
@@ -654,6 +683,7 @@ static int apply_command(struct state *st, const struct trust_command *c,
         return -(int)err->code;
     }
     if (policy_level_check_version(st, c->command, err) < 0 ||
+        several_vms_check_version(st, c->command, err) < 0 ||
         revision_check(st, c->command, st->last.at, err) < 0)
         return -(int)err->code;
     return apply_functions[family](st, c, put, err);

@@ -8,7 +8,6 @@
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/listing.h"
-#include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/local_hold.h"
 #include "agent/ctl/orders/vm_holds.h"
 #include "agent/ctl/show/table.h"
@@ -151,22 +150,6 @@ CLI_COMMAND(
     return say(cli, answer, "unfrozen");
 }
 
-/* Of one VM; command has its type, and gets its names. Takes it. */
-static int order_vm(const struct cli *cli, const struct sign_args *sign, json_t *command,
-                    const char *path, json_t **ret, struct err *err)
-{
-    _cleanup_json_ json_t *owned = command;
-    _cleanup_json_ json_t *vms = NULL;
-    const json_t *vm = NULL;
-    int rc;
-    if ((rc = cli_call(cli, "/v1/vms", NULL, &vms, err)) < 0 ||
-        (rc = vm_find_in(vms, cli->operands[0], &vm, err)) < 0)
-        return rc;
-    json_object_set(command, "vm", json_object_get(vm, "name"));
-    json_object_set(command, "uuid", json_object_get(vm, "uuid"));
-    return sign_previewed(cli, sign, TAKE_PTR(owned), path, ret, err);
-}
-
 /* What is for a time, or over. */
 static json_t *timed(const char *type, const char *end, int64_t seconds)
 {
@@ -205,8 +188,8 @@ static int hold_locally(const struct cli *cli, int64_t seconds, const char *reas
 }
 
 CLI_COMMAND(
-    cmd_hold, struct timed_args, a, (.name = "vm hold", .formats = CLI_JSON, .max = 1),
-    "usage: skein vm hold [--key FILE] --for TIME [--reason TEXT] VM\n"
+    cmd_hold, struct timed_args, a, (.name = "vm hold", .formats = CLI_JSON, .max = VM_HOLDS_MAX),
+    "usage: skein vm hold [--key FILE] --for TIME [--reason TEXT] VM...\n"
     "       skein vm hold --local --for TIME [--reason TEXT | --ignore-overlays] VM\n\n"
     "Pin a VM to its current host for a limited time. Existing plans cannot migrate the VM. New\n"
     "plans can migrate it only if their class is safety, drain or user, and they state that they\n"
@@ -233,6 +216,8 @@ CLI_COMMAND(
     int rc;
     if (a.ignores_overlays && (!a.local || a.time == NULL))
         return cli_usage(cli, "--ignore-overlays needs --local and --for TIME");
+    if (cli->n_operands > 1 && (a.local || a.release))
+        return cli_usage(cli, "--local and --release take one VM; try: skein vm release VM...");
     if (a.local && a.lists)
         return cli_usage(cli, "skein vm holds lists the local holds");
     if (a.lists)
@@ -247,13 +232,15 @@ CLI_COMMAND(
         return hold_locally(cli, seconds, a.sign.reason, a.ignores_overlays);
     if ((rc = sign_check(cli, &a.sign)) != 0)
         return rc;
-    rc = order_vm(cli, &a.sign, timed("hold", "release", seconds), "/v1/holds", &answer, err);
+    rc = vm_holds_sign(cli, &a.sign, timed("hold", "release", seconds), "/v1/holds", &answer, err);
     if (rc == -ERR_NOT_FOUND && a.release && strstr(err->msg, "skein vm release") != NULL)
         return vm_holds_release(cli, &a.sign, err);
     if (rc < 0)
         return cli_failed(err);
     _cleanup_(freep) char *what =
-        xasprintf("%s is %s", cli->operands[0], a.release ? "released" : "held");
+        cli->n_operands > 1
+            ? xasprintf("%d VMs are held", cli->n_operands)
+            : xasprintf("%s is %s", cli->operands[0], a.release ? "released" : "held");
     rc = say(cli, answer, what);
     if (!a.release)
         consequences_print(cli, RESTRICTION_HOLD);
@@ -262,7 +249,7 @@ CLI_COMMAND(
 
 CLI_COMMAND(
     cmd_vm_release, struct timed_args, a,
-    (.name = "vm release", .formats = CLI_JSON, .min = 1, .max = CLI_MANY_MAX),
+    (.name = "vm release", .formats = CLI_JSON, .min = 1, .max = VM_HOLDS_MAX),
     "usage: skein vm release [--reason TEXT] VM...\n"
     "       skein vm release --local VM\n\n"
     "End a VM's holds and cooldowns, so that policies can move the VM at once. A local hold ends\n"
@@ -273,14 +260,13 @@ CLI_COMMAND(
     SIGNING_OPTIONS(a.sign), EXAMPLES("  skein vm release db1\n"))
 {
     int status = 0;
-    if (!a.local && sign_check(cli, &a.sign) != 0)
-        return 2;
+    if (!a.local)
+        return sign_check(cli, &a.sign) != 0 ? 2 : vm_holds_release(cli, &a.sign, err);
     for (int i = 0; i < cli->n_operands; i++) {
         struct cli one = *cli;
         one.operands += i;
         one.n_operands = 1;
-        int rc =
-            a.local ? hold_locally(&one, 0, NULL, false) : vm_holds_release(&one, &a.sign, err);
+        int rc = hold_locally(&one, 0, NULL, false);
         status = MAX(status, rc);
     }
     return status;
@@ -323,7 +309,7 @@ CLI_COMMAND(
     json_t *command = timed("except", "include", seconds);
     if (!a.ends)
         json_object_set_new(command, "without", names_split(a.without, NAMES_COMMAS));
-    if (order_vm(cli, &a.sign, command, "/v1/exceptions", &answer, err) < 0)
+    if (vm_holds_sign(cli, &a.sign, command, "/v1/exceptions", &answer, err) < 0)
         return cli_failed(err);
     _cleanup_(freep) char *what = xasprintf(
         "%s %s%s", cli->operands[0], a.ends ? "had its exception ended" : "may move without ",

@@ -39,4 +39,4 @@ start_console admin "$PEOPLE/admin.key"
 start_console vera "$WORK"/vera/*.key
 ADMIN=$(<"$WORK/admin.address") VIEWER=$(<"$WORK/vera.address")
 export ADMIN VIEWER COLLEAGUE_KEY PEOPLE SOCKET
-check "the console does what was asked, and nothing more" page previews visits policy settings why localDisk holds tags bulk month saving plan viewer users signOut
+check "the console does what was asked, and nothing more" page previews visits policy settings why whyHost localDisk holds tags bulk month saving plan viewer users signOut

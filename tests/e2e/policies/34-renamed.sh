@@ -4,7 +4,7 @@
 #
 # needs: simulated
 # duration: 40
-# covers: agent/ctl/inspect/why_host.c agent/core/api/next_steps.c agent/core/api/decisions.c planner/worker/evaluate/decision.c
+# covers: agent/core/api/why agent/core/api/next_steps.c agent/core/api/decisions.c planner/worker/evaluate/decision.c
 # shellcheck disable=SC2046
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

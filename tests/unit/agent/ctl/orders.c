@@ -407,7 +407,8 @@ static void test_freeze(void **unused _unused_)
 static void test_hold(void **unused _unused_)
 {
     can_status();
-    answer_with("GET", "/v1/vms", 200, "{\"vms\":[{\"name\":\"web1\",\"uuid\":\"" UUID_WEB "\"}]}");
+    answer_with("GET", "/v1/vms?fields=name,uuid,state,host", 200,
+                "{\"vms\":[{\"name\":\"web1\",\"uuid\":\"" UUID_WEB "\"}]}");
     answer_with("POST", "/v1/holds", 200, "{\"person\":\"olga\",\"until\":\"then\"}");
     _cleanup_(freep) char *consequences = restriction_describe(RESTRICTION_HOLD);
     expect("vm hold --key @olga.key --for 2h web1", 0, "web1 is held by olga until then\n",

@@ -1,0 +1,142 @@
+"""Kills a skein command after each of its requests in turn, and checks that its change is whole or absent.
+
+usage: interrupt.py SKEIN SOCKET KEY
+The cluster has the hosts hv1 to hv3, the running VMs vm0 to vm2, and the shut-off VMs vm3 to vm5.
+"""
+import http.client
+import json
+import os
+import socket
+import subprocess
+import sys
+import tempfile
+from typing import Any, Callable, NamedTuple
+
+SKEIN, SOCKET, KEY = sys.argv[1:]
+RUNNING = ["vm0", "vm1", "vm2"]
+
+
+class Change(NamedTuple):
+    words: list[str]
+    parts: Callable[[], list[bool]]  # which parts of the change the cluster has
+
+
+def forward(method: str, path: str, body: bytes = b"") -> tuple[int, bytes]:
+    connection = http.client.HTTPConnection("agent")
+    connection.sock = socket.socket(socket.AF_UNIX)
+    connection.sock.connect(SOCKET)
+    connection.request(method, path, body or None, {"Content-Type": "application/json"})
+    response = connection.getresponse()
+    content = response.read()
+    connection.close()
+    return response.status, content
+
+
+def get(path: str) -> Any:
+    status, content = forward("GET", path)
+    assert status == 200, content
+    return json.loads(content)
+
+
+def relay(client: socket.socket, answers: bool) -> bool:
+    """Passes one request on, and returns whether it was signed."""
+    with client.makefile("rb") as request:
+        method, path, _ = request.readline().decode().split()
+        headers = http.client.parse_headers(request)
+        body = request.read(int(headers.get("Content-Length", "0")))
+    status, content = forward(method, path, body)
+    if answers:
+        head = f"HTTP/1.1 {status} -\r\nConnection: close\r\nContent-Length: {len(content)}\r\n\r\n"
+        client.sendall(head.encode() + content)
+    return b'"payload"' in body
+
+
+def run(words: list[str], last: int) -> tuple[bool, int]:
+    """Lets the agent serve `last` requests. Returns whether the command has ended, and its signatures."""
+    with tempfile.TemporaryDirectory() as directory, socket.socket(socket.AF_UNIX) as listener:
+        listener.bind(f"{directory}/socket")
+        listener.listen()
+        listener.settimeout(0.02)
+        environment = {**os.environ, "SKEIN_SOCKET": f"{directory}/socket", "SKEIN_KEY": KEY}
+        with subprocess.Popen([SKEIN, *words], env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL) as command:
+            requests = signatures = 0
+            while command.poll() is None:
+                try:
+                    client, _ = listener.accept()
+                except TimeoutError:
+                    continue
+                with client:
+                    requests += 1
+                    signatures += relay(client, requests < last)
+                    if requests == last:
+                        command.kill()
+                        return False, signatures
+            assert command.returncode == 0, words
+            return True, signatures
+
+
+def interrupt(change: Change) -> None:
+    """Once the change is whole, the remaining requests only read."""
+    assert not any(change.parts()), change.words
+    last = 0
+    while not any(parts := change.parts()):
+        last += 1
+        has_ended, signatures = run(change.words, last)
+        assert signatures <= 1, f"{change.words} needs several signatures"
+        assert not has_ended or any(change.parts()), f"{change.words} has no effect"
+    assert all(parts), f"after request {last}, {change.words} is applied in part: {parts}"
+    print(f"whole after request {last}: {' '.join(change.words[:2])}")
+
+
+def held() -> list[bool]:
+    names = [hold["vm"] for hold in get("/v1/holds")["holds"]]
+    return [vm in names for vm in RUNNING]
+
+
+def tagged() -> list[bool]:
+    keys = [tag["key"] for tag in get("/v1/tags")["tags"]]
+    return [keys.count(key) > i for key in ("role", "env") for i in range(len(RUNNING))]
+
+
+def hosts_are(state: str) -> list[bool]:
+    states = {host["host"]: host["state"] for host in get("/v1/maintenance")["hosts"]}
+    return [states.get(host, "up") == state for host in ("hv2", "hv3")]
+
+
+def configured() -> list[bool]:
+    values = {setting["key"]: setting["value"] for setting in get("/v1/config")["settings"]}
+    return [values.get("limits.total") == "7", values.get("notices.console") == "https://skein.example.org"]
+
+
+def policy_is(mode: str, limit: int) -> list[bool]:
+    policy = get("/v1/policies/thermal_relief")
+    return [policy["mode"] == mode, (policy["active"].get("params") or {}).get("limit") == limit]
+
+
+def interrupt_start(directory: str) -> None:
+    vms = {vm["name"]: vm["uuid"] for vm in get("/v1/vms")["vms"]}
+    moves = [{"uuid": vms[f"vm{i + 2}"], "to": f"hv{i}"} for i in (1, 2, 3)]
+    with open(f"{directory}/start", "w") as file:
+        json.dump({"type": "spread", "start": True, "moves": moves}, file)
+
+    def planned() -> list[bool]:
+        plans = [get(f"/v1/plans/{plan['id']}")["body"] for plan in get("/v1/plans")["plans"]]
+        actions = [action for plan in plans for step in plan["steps"] for action in step["actions"]]
+        return [any(action["type"] == "start" and action["uuid"] == move["uuid"] for action in actions) for move in moves]
+
+    interrupt(Change(["api", "POST", "/v1/migrations", f"{directory}/start"], planned))
+
+
+for each in [
+    Change(["vm", "hold", "--for", "1h", *RUNNING], held),
+    Change(["vm", "release", *RUNNING], lambda: [not part for part in held()]),
+    Change(["vm", "tag", *RUNNING, "role=db", "env=prod"], tagged),
+    Change(["host", "cordon", "hv2", "hv3"], lambda: hosts_are("cordoned")),
+    Change(["host", "uncordon", "hv2", "hv3"], lambda: hosts_are("up")),
+    Change(["config", "set", "limits.total", "7", "notices.console", "https://skein.example.org"], configured),
+    Change(["policy", "auto", "--yes", "--param", "limit=70", "thermal_relief"], lambda: policy_is("auto", 70)),
+    Change(["policy", "manual", "--yes", "--param", "limit=75", "thermal_relief"], lambda: policy_is("manual", 75)),
+]:
+    interrupt(each)
+with tempfile.TemporaryDirectory() as folder:
+    interrupt_start(folder)
