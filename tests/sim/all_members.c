@@ -102,6 +102,13 @@ static json_t *draw_further_vms(struct sim *s, const json_t *command)
     return json_pack("[o]", item);
 }
 
+/* Naming an alarm twice has no further effect. */
+static json_t *draw_same_alarm(struct sim *s _unused_, const json_t *command)
+{
+    return json_pack("[{s:s, s:s, s:I}]", "code", text_of(command, "code"), "about",
+                     text_of(command, "about"), "extent", json_integer_at_path(command, "extent"));
+}
+
 static json_t *draw_rate(struct sim *s, const json_t *command _unused_)
 {
     return json_integer(all_between(s, 100, 1000));
@@ -145,6 +152,7 @@ static const struct member_recipe {
     {"release-all.metadata_until", .draw = draw_past_time},
     {"hold.with", .draw = draw_further_vms},
     {"release-all.with", .draw = draw_further_vms},
+    {"alarm-acknowledge.with", .draw = draw_same_alarm},
     {"dns", .json = "[\"new.example.org\"]"},
     {"addresses", .json = "[\"192.0.2.1\"]"},
     {"ha-enable.tags", .json = "[\"" ALL_VM_TAG "=" ALL_VM_TAG_VALUE "\"]"},

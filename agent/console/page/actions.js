@@ -90,8 +90,8 @@ export async function bulkMoveCommand(vms) {
 /** Returns one command that starts all these VMs on the best hosts. @param {Vm[]} vms that are shut off */
 export const bulkStartCommand = async (vms) => ({ type: 'spread', start: true, moves: await chooseHosts(vms) })
 
-/** A command names its first VM itself, and lists the others. @param {string} type @param {object[]} vms */
-export const commandForVms = (type, [first, ...others]) => ({ type, ...first, with: others.length > 0 ? others : undefined })
+/** A command names its first VM or alarm itself, and lists the others. @param {string} type @param {object[]} subjects */
+export const commandForAll = (type, [first, ...others]) => ({ type, ...first, with: others.length > 0 ? others : undefined })
 
 /** @param {Pick<Vm, 'name' | 'uuid'>[]} vms @param {number | undefined} seconds */
-export const holdCommand = (vms, seconds) => ({ ...commandForVms('hold', vms.map(({ name, uuid }) => ({ vm: name, uuid }))), seconds })
+export const holdCommand = (vms, seconds) => ({ ...commandForAll('hold', vms.map(({ name, uuid }) => ({ vm: name, uuid }))), seconds })

@@ -1,4 +1,5 @@
 /** One list of alarms and events, and the remedy of each alarm. */
+import { commandForAll } from './actions.js'
 import { call } from './api.js'
 import { h } from './dom.js'
 import { count, time } from './format.js'
@@ -73,16 +74,13 @@ function acknowledgement({ acknowledged, returned }) {
 /** The acknowledgement of a cause covers its warnings, unless they have returned. @param {Finding} finding */
 const isCoveredByCause = ({ cause, severity, returned }) => Boolean(cause) && severity !== 'error' && !returned
 
-/** Signs one command for each alarm that needs its own. @param {Finding[]} alarms @param {string} name of the form @param {View} view */
+/** One signature covers all alarms that their cause does not cover. @param {Finding[]} alarms @param {string} name of the form @param {View} view */
 export function acknowledgeForm(alarms, name, view) {
   const key = `acknowledge ${name}`
   /** @param {import('./forms.js').Entered} entered */
-  const acknowledge = async ({ number, text }) => {
-    let message = ''
-    for (const { code, about, extent } of alarms.filter((one) => !isCoveredByCause(one))) {
-      message = await signed(view, '/v1/alarms', { type: 'alarm-acknowledge', code, about, extent, seconds: number('seconds'), reason: text('comment') || undefined })
-    }
-    return message
+  const acknowledge = ({ number, text }) => {
+    const named = alarms.filter((one) => !isCoveredByCause(one)).map(({ code, about, extent }) => ({ code, about, extent }))
+    return signed(view, '/v1/alarms', { ...commandForAll('alarm-acknowledge', named), seconds: number('seconds'), reason: text('comment') || undefined })
   }
   return h('details', { 'data-key': key }, h('summary', {}, 'Acknowledge …'),
     form(key, acknowledge, choice('For', 'seconds', DURATIONS, ACKNOWLEDGED_SECONDS), field('Comment', 'comment', { maxlength: 120 }), submitButton(view, 'alarm-acknowledge', 'Acknowledge')))
@@ -98,7 +96,8 @@ function acknowledgeControl(finding, view) {
 
 /** @param {Finding} finding @param {View} view */
 function findingRow(finding, view) {
-  const description = h('div', {}, h('p', {}, finding.cause && h('b', {}, '↳ As a result: '), withPlans(finding.message)), acknowledgement(finding))
+  const description = h('div', {}, h('p', {}, finding.cause && h('b', {}, '↳ As a result: '), withPlans(finding.message)),
+    finding.next_step && h('p', { 'data-code': finding.next_step.code }, h('b', {}, 'Next: '), finding.next_step.message), acknowledgement(finding))
   return [badge(finding.acknowledged ? 'acknowledged' : finding.severity), 'now', description,
     [remedyButton(finding, view), h('p', { class: 'small' }, finding.remedy), acknowledgeControl(finding, view)]]
 }

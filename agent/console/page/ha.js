@@ -130,9 +130,7 @@ function exposed(vms) {
 }
 
 /** A new signature replaces all options, so the options without a field are copied. @param {Ha} ha @param {View} view */
-function settings({ consent, fencing, hosts }, view) {
-  const lost = hosts.filter(isLost).map((one) => one.host).join(', ')
-  const loss = lost && ` The VMs of ${lost} then stay down, even if you enable it again.`
+function settings({ consent, fencing }, view) {
   const { fencers = [], fence_timeout_s, fences_per_hour, power_on = false } = consent ?? {}
   const fenced = fencing.filter((one) => one.fencers.length > 0).length
   return card('Settings',
@@ -144,7 +142,7 @@ function settings({ consent, fencing, hosts }, view) {
       tags: text('tags') ? (await call(selectionPath(text('tags')))).selectors : [] }),
     field('Protect only VMs with one of these tags', 'tags', { placeholder: 'all VMs', value: consent?.tags.join(', ') }),
     submitButton(view, 'ha-enable', consent ? 'Save' : 'Enable high availability', { class: 'ha-enable' }),
-    consent && orderButton(view, 'Disable', '/v1/ha', { type: 'ha-disable' }, `Disable high availability? Skein then restarts no VMs after a host failure.${loss}`)))
+    consent && orderButton(view, 'Disable', '/v1/ha', { type: 'ha-disable' }, 'Disable high availability? Skein then restarts no VMs after a host failure.')))
 }
 
 /** @param {View} view */

@@ -38,7 +38,8 @@ function commands(host, view) {
   const power = (label, type) => orderButton(view, label, '/v1/power', { type, host: name })
   if (state === 'standby') return [power('Wake host', 'wake')]
   if (state === 'draining' || state === 'maintenance') return [pageButton('Show the drain, or restore the host', 'drain', name)]
-  if (isDown(host)) return [orderButton(view, 'The host is off on purpose: begin maintenance', '/v1/maintenance', { type: 'maintenance', hosts: [name], force: true })]
+  if (isDown(host)) return [host.power?.can_wake !== undefined && power('Try to power the host on', 'wake'),
+    orderButton(view, 'The host is off on purpose: begin maintenance', '/v1/maintenance', { type: 'maintenance', hosts: [name], force: true })]
   const standby = host.power?.can_wake ? power('Put into standby', 'standby') : orderButton(view, 'Test standby and wake', '/v1/drills', { type: 'drill', host: name })
   return [pageButton('Drain host …', 'drain', name), state === 'cordoned' ? button('Uncordon', 'uncordon') : button('Cordon', 'cordon'), host.vms === 0 && standby]
 }

@@ -1,5 +1,5 @@
 /** The table of all VMs. Only one page of rows is drawn, so the number of VMs hardly affects its speed. */
-import { bulkMoveCommand, bulkStartCommand, commandForVms, holdCommand, isShutOff, moveToBestHost } from './actions.js'
+import { bulkMoveCommand, bulkStartCommand, commandForAll, holdCommand, isShutOff, moveToBestHost } from './actions.js'
 import { callBehind } from './api.js'
 import { h } from './dom.js'
 import { byName, count, memory, quantity } from './format.js'
@@ -102,7 +102,7 @@ async function moveAll(view, vms, start) {
 async function releaseAll(view, vms) {
   const holds = await readHolds()
   const releases = vms.flatMap((vm) => holds.find((hold) => hold.release?.uuid === vm.uuid)?.release ?? [])
-  return releases.length === 0 ? 'None of these VMs has a hold that the console can release.' : signed(view, '/v1/holds', commandForVms('release-all', releases))
+  return releases.length === 0 ? 'None of these VMs has a hold that the console can release.' : signed(view, '/v1/holds', commandForAll('release-all', releases))
 }
 
 /** @type {Record<string, {label: string, type: string, fields?: Child, run: (view: View, vms: Vm[], entered: import('./forms.js').Entered) => Promise<string>}>} */

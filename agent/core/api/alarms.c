@@ -135,6 +135,29 @@ void alarms_merge(json_t *status, const json_t *leaders)
 
 /* ---- commands ---- */
 
+static int check_acknowledgement(const json_t *index, const json_t *alarm, struct err *err)
+{
+    int64_t seen = json_integer_at_path(alarm, "extent");
+    _cleanup_(freep) char *key = finding_make_key(alarm);
+    const json_t *finding = json_object_get(index, key);
+    if (finding == NULL)
+        return err_set(err, ERR_NOT_FOUND, "the leader reports no alarm %s; try: skein alarm list",
+                       key);
+    if (is_worse_than(finding, seen))
+        return err_set(err, ERR_CONFLICT,
+                       "the alarm is worse than acknowledged (\"extent\" is %lld, not %lld); "
+                       "review it, and acknowledge it again",
+                       (long long)json_integer_at_path(finding, "extent"), (long long)seen);
+    /* The alarm may have eased since the user saw it, but must be able to return as worse. */
+    int64_t extent = json_integer_at_path(finding, "extent");
+    if (seen > extent + extent / 4 + EXTENT_SLACK)
+        return err_set(err, ERR_CONFLICT,
+                       "the alarm is much milder than acknowledged (\"extent\" is %lld, not %lld); "
+                       "review it, and acknowledge it again",
+                       (long long)extent, (long long)seen);
+    return 0;
+}
+
 int alarms_admit(const struct api_context *c, const struct trust_command *t, json_t *receipt,
                  struct err *err)
 {
@@ -149,24 +172,10 @@ int alarms_admit(const struct api_context *c, const struct trust_command *t, jso
 
     _cleanup_json_ json_t *status = api_status(c);
     _cleanup_json_ json_t *index = index_by_key(json_at(status, "health"));
-    _cleanup_(freep) char *key = finding_make_key(t->command);
-    const json_t *finding = json_object_get(index, key);
-    if (finding == NULL)
-        return err_set(err, ERR_NOT_FOUND, "the leader reports no alarm %s; try: skein alarm list",
-                       key);
-    if (is_worse_than(finding, command.extent))
-        return err_set(err, ERR_CONFLICT,
-                       "the alarm is worse than acknowledged (\"extent\" is %lld, not %lld); "
-                       "review it, and acknowledge it again",
-                       (long long)json_integer_at_path(finding, "extent"),
-                       (long long)command.extent);
-    /* The alarm may have eased since the user saw it, but must be able to return as worse. */
-    int64_t extent = json_integer_at_path(finding, "extent");
-    if (command.extent > extent + extent / 4 + EXTENT_SLACK)
-        return err_set(err, ERR_CONFLICT,
-                       "the alarm is much milder than acknowledged (\"extent\" is %lld, not %lld); "
-                       "review it, and acknowledge it again",
-                       (long long)extent, (long long)command.extent);
+    _cleanup_json_ json_t *alarms = alarm_command_list_alarms(t->command);
+    JSON_EACH (alarm, alarms)
+        if (check_acknowledgement(index, alarm, err) < 0)
+            return -(int)err->code;
     return 0;
 }
 

@@ -14,10 +14,12 @@
 #include "agent/core/api/incidents.h"
 #include "agent/core/api/invitations.h"
 #include "agent/core/api/listing.h"
+#include "agent/core/api/obstacles.h"
 #include "agent/core/api/peer_query.h"
 #include "agent/core/api/power.h"
 #include "agent/core/api/progress.h"
 #include "agent/core/api/selection.h"
+#include "agent/core/api/site_waves.h"
 #include "agent/core/api/timeline.h"
 #include "agent/core/api/why.h"
 #include "agent/core/api/why_vm.h"
@@ -279,6 +281,8 @@ static const struct route {
     {"GET", "/v1/vms/*/definition", PLANNER, .show = api_show_definition},
     {"GET", "/v1/vms/*/why", PLANNER, .post = api_explain_vm},
     {"GET", "/v1/why", PLANNER, .post = api_explain},
+    {"GET", "/v1/obstacles", BETTER, .show = api_show_obstacles, .reads_fleet = true},
+    {"GET", "/v1/waves", PLANNER, .show = api_show_site_waves, .reads_fleet = true},
     {"GET", "/v1/incidents", BETTER, .get = api_show_incidents, .reads_fleet = true},
     {"GET", "/v1/ha", PLANNER, .show = api_show_ha, .reads_fleet = true},
     {"GET", "/v1/leftovers", BETTER, .get = api_show_leftovers, .reads_fleet = true},

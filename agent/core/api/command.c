@@ -15,10 +15,10 @@
 #include "agent/core/planning/sleeping_voter.h"
 #include "agent/core/state/alarms.h"
 #include "agent/core/state/backup.h"
+#include "agent/core/state/bulk_commands.h"
 #include "agent/core/state/cluster.h"
 #include "agent/core/state/policy_level.h"
 #include "agent/core/state/revision.h"
-#include "agent/core/state/several_vms.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
@@ -343,7 +343,7 @@ static int admit_in_family(const struct api_context *c, const struct trust_comma
     if (!api_leads(c))
         return 0;
     if (policy_level_check_version(c->state, t->command, err) < 0 ||
-        several_vms_check_version(c->state, t->command, err) < 0)
+        bulk_command_check_version(c->state, t->command, err) < 0)
         return -(int)err->code;
     return revision_check(c->state, t->command, c->step->now.wall, err);
 }

@@ -5,6 +5,7 @@
 #include "agent/core/api/command_warnings.h"
 #include "agent/core/orders/command_schema.h"
 #include "agent/core/orders/key_roles.h"
+#include "agent/core/orders/leftover_release.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/state/automation.h"
 #include "agent/core/state/policy_level.h"
@@ -242,6 +243,33 @@ int api_check_setting_urls(const struct trust_command *t, struct err *err)
     return 0;
 }
 
+static bool is_modified_leftover(const Skein__Leftover *file, const char *uuid)
+{
+    return text_is(file->uuid, uuid) && text_is(file->reason, LEFTOVER_MODIFIED);
+}
+
+/* A signed rollback is refused when it is planned. A preview has no plan, so it looks for the usual
+ * obstacles itself. */
+static int check_rollback(const struct api_context *c, const json_t *moves, struct err *err)
+{
+    size_t n_returned = 0;
+    JSON_EACH (move, moves) {
+        const struct view_host *at = NULL, *to = view_find(c->view, text_of(move, "to"));
+        const Skein__HostCapability *host = to != NULL ? to->capability : NULL;
+        n_returned += view_vm(c->view, text_of(move, "uuid"), &at) != NULL && at == to;
+        for (size_t i = 0; host != NULL && i < host->n_leftovers; i++)
+            if (is_modified_leftover(host->leftovers[i], text_of(move, "uuid")))
+                return err_set(err, ERR_CONFLICT,
+                               "%s on %s was modified after the migration, and a rollback does not "
+                               "overwrite that file; move the file away",
+                               or_empty(host->leftovers[i]->path), to->name);
+    }
+    if (n_returned > 0 && n_returned == json_array_size(moves))
+        return err_set(err, ERR_CONFLICT,
+                       "the plan's VMs are already back on their original hosts");
+    return 0;
+}
+
 static int check(const struct api_context *c, const struct trust_command *t, struct err *err)
 {
     enum command_family family;
@@ -260,6 +288,8 @@ static int check(const struct api_context *c, const struct trust_command *t, str
         return -(int)err->code;
     if (tags_check_command(state_gates(c->state), t, err) < 0)
         return -(int)err->code;
+    if (text_is(row->type, "rollback"))
+        return check_rollback(c, json_at(t->command, "moves"), err);
     return check_tag_values(t, err);
 }
 

@@ -1,5 +1,6 @@
 #include "agent/core/api/command_warnings.h"
 
+#include "agent/core/api/ha.h"
 #include "agent/core/api/host_order_check.h"
 #include "agent/core/api/selection.h"
 #include "agent/core/api/warnings.h"
@@ -9,15 +10,8 @@
 #include "agent/core/progress/progress.h"
 #include "agent/core/state/policy_level.h"
 #include "planner/core/model/tag_values.h"
+#include "planner/core/model/way.h"
 #include "proto/canon.h"
-
-struct preview {
-    const struct api_context *c;
-    const struct trust_command *t;
-    const json_t *command;
-    msec now;
-    json_t *warnings;
-};
 
 static bool is_foreign(const struct preview *p, const Skein__Vote *vote)
 {
@@ -39,6 +33,8 @@ static void check_tag(const struct preview *p, const struct tag_key *tag, const 
     struct err doubt;
     if (tag_key_check_spelling(tag->kind, tag->key, &doubt) < 0)
         api_warn(p->warnings, WARNING_NO_EFFECT, "%s", doubt.msg);
+    if (tag->kind == TAG_VM && way_check_tag(tag->key, value, &doubt) < 0)
+        api_warn(p->warnings, WARNING_NO_EFFECT, "%s", doubt.msg);
     if (strcmp(tag->key, "standby") == 0 && strcasecmp(value, "never") != 0 &&
         strcasecmp(value, "keep") != 0 && strcasecmp(value, "prefer") != 0)
         api_warn(p->warnings, WARNING_NO_EFFECT,
@@ -53,6 +49,11 @@ static void check_settings(const struct preview *p)
     const struct settings *settings = state_settings(p->c->state);
     JSON_EACH_MEMBER (key, value, settings_command_values(p->t)) {
         const char *old = settings_get(settings, key);
+        if (text_is(key, "policies.drain") && json_is_string(value) &&
+            !library_is_on(state_library(p->c->state), json_string_value(value)))
+            api_warn(p->warnings, WARNING_NO_EFFECT,
+                     "drains ignore this setting while no policy %s is active",
+                     json_string_value(value));
         struct tag_key tag;
         bool is_tag = tag_setting_parse(key, &tag);
         if (is_tag && json_is_string(value))
@@ -112,6 +113,10 @@ static void check_freeze(const struct preview *p)
         api_warn(p->warnings, WARNING_ALREADY_FROZEN,
                  "%s has already frozen the cluster until %s, and this adds a second freeze",
                  freeze->vote->person, TIME_TEXT((msec)freeze->until_ms / 1000 * 1000));
+    if (!json_path_is_true(p->command, "keep_ha") && ha_consent(state_ha(p->c->state)) != NULL)
+        api_warn(p->warnings, WARNING_SUSPENDS_HA,
+                 "the freeze also suspends high availability: no failed host is fenced, and no VM "
+                 "is restarted, even after a power cut");
 }
 
 static void check_maintenance(const struct preview *p)
@@ -134,6 +139,30 @@ static void check_restore(const struct preview *p)
             api_warn(p->warnings, WARNING_UPDATE_FAILED,
                      "the update of %s has failed, and the host may be only partly updated", host);
     }
+}
+
+/* ---- high availability ---- */
+
+static void check_ha_disable(const struct preview *p)
+{
+    const struct ha *ha = state_ha(p->c->state);
+    struct progress_names abandoned = {0};
+    Skein__HostRecord *const *hosts;
+    Skein__VmRecord *const *vms;
+    /* Without its start gate, a returning host may autostart a VM that now runs elsewhere. */
+    for (size_t i = 0, n = ha_hosts(ha, &hosts); i < n; i++)
+        if (ha_is_proven_lost(hosts[i]))
+            api_warn(p->warnings, WARNING_HOST_LOST, "host %s is still lost", hosts[i]->host);
+    /* Only its host can protect a VM again, and only after the VM has run or was acknowledged. */
+    for (size_t i = 0, n = ha_vms(ha, &vms); i < n; i++)
+        if (vms[i]->protect &&
+            list_has_word("down unknown", ' ', api_ha_availability(p->c, vms[i])))
+            progress_add_name(&abandoned, vms[i]->name);
+    if (abandoned.n > 0)
+        api_warn(p->warnings, WARNING_ABANDONS_VMS,
+                 "disabling high availability gives up the restart of the VMs that are down or "
+                 "unreachable, even if you enable it again: %s",
+                 abandoned.text);
 }
 
 /* ---- selectors ---- */
@@ -254,15 +283,27 @@ json_t *command_list_warnings(const struct api_context *c, const struct trust_co
         const char *type;
         void (*check)(const struct preview *p);
     } checks[] = {
-        {SETTINGS_VERB, check_settings},  {"hold", check_hold},
-        {"release", check_hold},          {"release-all", check_hold},
-        {"freeze", check_freeze},         {"maintenance", check_maintenance},
-        {"ha-enable", check_consent},     {"rule-add", check_rule},
-        {"rule-set", check_rule},         {"rule-remove", check_rule},
-        {"order", check_order},           {"policy-switch", check_switch},
-        {"policy-promote", check_switch}, {"reject", check_rejection},
-        {"cancel", check_rejection},      {"restore", check_restore},
+        {SETTINGS_VERB, check_settings},
+        {"hold", check_hold},
+        {"release", check_hold},
+        {"release-all", check_hold},
+        {"freeze", check_freeze},
+        {"maintenance", check_maintenance},
+        {"ha-enable", check_consent},
+        {"rule-add", check_rule},
+        {"rule-set", check_rule},
+        {"rule-remove", check_rule},
+        {"order", check_order},
+        {"policy-switch", check_switch},
+        {"policy-promote", check_switch},
+        {"reject", check_rejection},
+        {"cancel", check_rejection},
+        {"restore", check_restore},
         {"uncordon", check_restore},
+        {"ha-disable", check_ha_disable},
+        {"migrate", preview_check_migration},
+        {"rollback", preview_check_rollback},
+        {"drain-schedule", preview_check_schedule},
     };
 
     const struct preview p = {c, t, t->command, c->step->now.wall, json_array()};

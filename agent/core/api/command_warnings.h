@@ -8,4 +8,18 @@
 /* Returns a new list (warnings.h) for a command that the leader has admitted. */
 json_t *command_list_warnings(const struct api_context *c, const struct trust_command *t);
 
+/* The warnings of one command, while they are collected. */
+struct preview {
+    const struct api_context *c;
+    const struct trust_command *t;
+    const json_t *command;
+    msec now;
+    json_t *warnings;
+};
+
+/* request_warnings.c: the commands that move VMs. */
+void preview_check_migration(const struct preview *p);
+void preview_check_rollback(const struct preview *p);
+void preview_check_schedule(const struct preview *p);
+
 #endif

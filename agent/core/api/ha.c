@@ -26,7 +26,7 @@ static const char *api_ha_obstacle(const struct api_context *c, const Skein__VmR
                : HA_OBSTACLE_PENDING;
 }
 
-static const char *availability_of(const struct api_context *c, const Skein__VmRecord *vm)
+const char *api_ha_availability(const struct api_context *c, const Skein__VmRecord *vm)
 {
     if (vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(CRASHED))
         return "down";
@@ -46,7 +46,7 @@ void api_mark_vms(const struct api_context *c, json_t *vms)
     for (size_t i = 0; c->state != NULL && i < json_array_size(vms); i++) {
         json_t *o = json_array_get(vms, i);
         const Skein__VmRecord *vm = ha_vm(state_ha(c->state), text_at(o, "uuid"));
-        const char *availability = vm != NULL ? availability_of(c, vm) : "";
+        const char *availability = vm != NULL ? api_ha_availability(c, vm) : "";
         if (strcmp(availability, "down") == 0 || strcmp(availability, "unknown") == 0)
             json_object_set_new(o, "availability", json_string(availability));
         if (vm != NULL && vm->protect)
@@ -119,7 +119,7 @@ static json_t *vm_json(const struct api_context *c, const Skein__VmRecord *vm)
     bool waits = api_ha_restart_is_blocked(c, vm, &err);
     return json_pack(
         "{s:s, s:s, s:s, s:s, s:b, s:o, s:o, s:b, s:I, s:o, s:o, s:o}", "name", vm->name, "uuid",
-        vm->uuid, "host", vm->host, "availability", availability_of(c, vm), "protected",
+        vm->uuid, "host", vm->host, "availability", api_ha_availability(c, vm), "protected",
         vm->protect, "obstacle", obstacle_json(api_ha_obstacle(c, vm)), "holders", holders,
         "has_definition", vm->definition != NULL, "memory_mib",
         (json_int_t)MIN(vm->memory_mib, (uint64_t)INT64_MAX), "down_since",

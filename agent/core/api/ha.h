@@ -42,4 +42,7 @@ int api_check_host_is_not_on(const struct api_context *c, const char *host, msec
 /* [{"host", "fencers"}]: the fencers that can fence each host now. only: one host, or NULL. */
 json_t *api_fencing_json(const struct api_context *c, const char *only);
 
+/* Returns "running", "stopped", "down", "unknown", "panicked" or "io-error". */
+const char *api_ha_availability(const struct api_context *c, const Skein__VmRecord *vm);
+
 #endif

@@ -2,6 +2,7 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/ha.h"
+#include "agent/core/api/obstacles.h"
 #include "agent/core/api/plan_impact.h"
 #include "agent/core/api/pools.h"
 #include "agent/core/api/progress.h"
@@ -146,7 +147,7 @@ int api_show_hosts(const struct api_context *c, const struct api_request *r, jso
 }
 
 /* While the cluster has no leader, the fleet lacks what only a leader knows. */
-static struct fleet_model *build_fleet(const struct api_context *c, const char *policy)
+struct fleet_model *api_build_fleet(const struct api_context *c, const char *policy)
 {
     if (c->state != NULL && c->duty != NULL && api_leads(c))
         return planning_export_fleet(leader_get_planning(c->duty), c->step, c->view, c->state,
@@ -161,7 +162,7 @@ int api_show_snapshot(const struct api_context *c, const struct api_request *r, 
                       struct err *err)
 {
     _cleanup_(freep) char *policy = api_query_text(r->query, "policy");
-    _cleanup_(fleet_model_freep) struct fleet_model *fleet = build_fleet(c, policy);
+    _cleanup_(fleet_model_freep) struct fleet_model *fleet = api_build_fleet(c, policy);
     _cleanup_json_ json_t *snapshot = snapshot_json(fleet, c->view, c->step->now);
     _cleanup_(freep) char *site = api_query_text(r->query, "site");
     _cleanup_(freep) char *to_site = api_query_text(r->query, "to_site");

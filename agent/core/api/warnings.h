@@ -22,6 +22,14 @@
     X(HOST_DOWN, "host-down", "when it has been repaired, restore it") \
     X(UPDATE_FAILED, "update-failed", "for the cause, run: skein roll show") \
     X(DRAIN_CONTINUES, "drain-continues", "to end the drain, restore the host") \
+    X(SUSPENDS_HA, "suspends-ha", "to leave restarts working, freeze with --keep-ha") \
+    X(ABANDONS_VMS, "abandons-vms", "once a VM's host is up, run: skein vm start VM") \
+    X(HOST_LOST, "host-lost", \
+      "when it returns, check that it does not start the VMs that were restarted elsewhere") \
+    X(OVERRIDES_HOLD, "overrides-hold", NULL) \
+    X(HOST_CLOSED, "host-closed", NULL) \
+    X(PAUSES_DRAIN, "pauses-drain", NULL) \
+    X(OVERLAPS, "overlaps", NULL) \
     X(STOPS_VMS, "stops-vms", NULL) \
     X(SUSPENDS_VMS, "suspends-vms", NULL) \
     X(ACCEPTS_LOSS, "accepts-loss", NULL) \

@@ -414,10 +414,17 @@ MEMBERS(ha_acknowledge_members,
 
 MEMBERS(alarm_members, ALARM);
 
+#define ACKNOWLEDGED_ALARM \
+    ALARM, \
+    COUNT("extent", INT32_MAX, "The finding's extent, if it has one. The alarm returns above this value.")
+
+MEMBERS(acknowledged_alarm_members, ACKNOWLEDGED_ALARM);
+
 MEMBERS(alarm_acknowledge_members,
-    ALARM,
+    ACKNOWLEDGED_ALARM,
     DURATION(FINDING_ACKNOWLEDGED_MAX_S),
-    COUNT("extent", INT32_MAX, "The finding's extent, if it has one. The alarm returns above this value."));
+    OBJECTS("with", "Further alarms. The command acknowledges all its alarms, or none.", .min = 1,
+            .max = ADMIN_WITH_MAX, .members = acknowledged_alarm_members));
 
 MEMBERS(config_set_members,
     EXPECTED,

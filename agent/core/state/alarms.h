@@ -18,6 +18,8 @@ struct alarm_command {
 
 /* finding_make_key() of t->command identifies the alarm. */
 int alarm_command_read(const struct trust_command *t, struct alarm_command *ret, struct err *err);
+/* Returns a new list of objects with "code", "about" and "extent": the command, and its "with". */
+json_t *alarm_command_list_alarms(const json_t *command);
 
 size_t state_list_acknowledgements(const struct state *st, Skein__Acknowledgement *const **ret);
 

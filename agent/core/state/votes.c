@@ -4,13 +4,13 @@
 #include "agent/core/orders/spread_request.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/orders/tags.h"
+#include "agent/core/state/bulk_commands.h"
 #include "agent/core/state/changes.h"
 #include "agent/core/state/hosts.h"
 #include "agent/core/state/policy_level.h"
 #include "agent/core/state/replay_list.h"
 #include "agent/core/state/revision.h"
 #include "agent/core/state/scheduled_drains.h"
-#include "agent/core/state/several_vms.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/base/shell.h"
 #include "proto/base/tidy.h"
@@ -683,7 +683,7 @@ static int apply_command(struct state *st, const struct trust_command *c,
         return -(int)err->code;
     }
     if (policy_level_check_version(st, c->command, err) < 0 ||
-        several_vms_check_version(st, c->command, err) < 0 ||
+        bulk_command_check_version(st, c->command, err) < 0 ||
         revision_check(st, c->command, st->last.at, err) < 0)
         return -(int)err->code;
     return apply_functions[family](st, c, put, err);

@@ -101,6 +101,16 @@ int command_preview(const struct cli *cli, const struct signer *signer, json_t *
     return 1;
 }
 
+int command_preview_unsigned(const struct cli *cli, json_t *command, struct err *err)
+{
+    _cleanup_json_ json_t *preview = NULL;
+    if (command_check(cli, NULL, command, &preview, err) < 0)
+        return -(int)err->code;
+    fflush(stdout);
+    print_warnings(json_at(preview, "warnings"));
+    return 0;
+}
+
 json_t *command_unchanged_response(const struct signer *signer, const json_t *command)
 {
     return json_pack("{s:s, s:s, s:b}", "order", text_of(command, "type"), "person",

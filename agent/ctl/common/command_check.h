@@ -19,6 +19,8 @@ bool command_is_unchanged(const struct cli *cli, const struct signer *signer, js
  * nothing, or ERR_CANCELLED. */
 int command_preview(const struct cli *cli, const struct signer *signer, json_t *command,
                     struct err *err);
+/* For a dry run: prints the warnings that an admin would get, or fails with the refusal. */
+int command_preview_unsigned(const struct cli *cli, json_t *command, struct err *err);
 /* Returns a new response with "changed": false, in place of that of an unchanged command. */
 json_t *command_unchanged_response(const struct signer *signer, const json_t *command);
 /* Like sign_post(), but after command_preview(). See "changed" in *ret. */

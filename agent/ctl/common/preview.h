@@ -6,15 +6,7 @@
 
 /* Returns the result (planner/worker/plan/planning_priv.h) of a planning request
  * (planner/core/plan_request.h). Its texts are not escaped for a terminal. Takes ownership of
- * `request`. A NULL request, from a failed json_pack(), is reported as an invalid name.
- *
- * If the request is too large for the API, a local worker computes the preview from the cluster's
- * snapshot and drain policy. */
+ * `request`. A NULL request, from a failed json_pack(), is reported as an invalid name. */
 int preview_fetch_plan(const struct cli *cli, json_t *request, json_t **ret, struct err *err);
-
-/* Like preview_fetch_plan(), but a local worker uses the given snapshot. If cli is NULL, no agent
- * is contacted and the shipped drain policy is used. */
-int preview_plan_from_snapshot(const struct cli *cli, const json_t *snapshot, json_t *request,
-                               json_t **ret, struct err *err);
 
 #endif

@@ -4,7 +4,6 @@
 #include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/setting_values.h"
 #include "agent/ctl/common/storage_needs.h"
 #include "agent/ctl/common/wait_loop.h"
@@ -207,17 +206,6 @@ static void print_change(const char *key, const json_t *was, const json_t *is)
     putchar('\n');
 }
 
-static void warn_of_inactive_drain_policy(const struct cli *cli, const char *name)
-{
-    if (name == NULL)
-        return;
-    _cleanup_json_ json_t *doc = fetch_optional(cli, "/v1/policies");
-    const char *mode =
-        text_of(json_find_object_by_string(json_at(doc, "policies"), "name", name), "mode");
-    if (strcmp(mode, "manual") != 0 && strcmp(mode, "auto") != 0)
-        fprintf(stderr, "warning: drains ignore this setting while no policy %s is active\n", name);
-}
-
 static int report_unchanged(const struct cli *cli, const struct signer *signer,
                             const json_t *command)
 {
@@ -265,8 +253,6 @@ static int change(const struct cli *cli, const struct sign_args *sign, json_t *v
                          json_find_object_by_string(json_at(after, "settings"), "key", key));
     }
     storage_warn_if_copies_are_allowed(values);
-    warn_of_inactive_drain_policy(cli,
-                                  json_string_value(json_object_get(values, "policies.drain")));
     return 0;
 }
 

@@ -5,7 +5,6 @@
 #include "agent/ctl/config/bmcs.h"
 #include "agent/ctl/config/cmd_config_file.h"
 #include "agent/ctl/config/difference.h"
-#include "agent/ctl/orders/ha.h"
 #include "proto/json_write.h"
 
 #define PROGRESS_STEPS 20 /* between two lines of progress */
@@ -134,7 +133,7 @@ static void warn_of_steps(const struct cli *cli, const json_t *steps)
         storage_warn_if_copies_are_allowed(json_at(step, "command.values"));
     JSON_EACH (step, steps)
         if (json_path_equals(step, "command.type", "ha-disable") &&
-            ha_warn_before_disabling(cli, &err) < 0)
+            command_preview_unsigned(cli, json_at(step, "command"), &err) < 0)
             fprintf(stderr, "warning: cannot check for lost hosts: %s\n", err.msg);
 }
 

@@ -1,79 +1,47 @@
 /* skein doctor: what is wrong with this host, or in the way of a move. */
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/fetch.h"
+#include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/inspect/doctor_planner.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
-#include "agent/ctl/plan/placement.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/common_cpu.h"
-#include "planner/core/constraints/side_effects.h"
 #include "proto/canon.h"
 #include "proto/refusals.h"
 
-/* The VM's UUID, and the API path that examines its migration on its host (to be freed). */
-static int find_vm(const struct cli *cli, const char *name, const char *to, char uuid[UUID_SIZE],
+/* Returns the VM's item of the list, and the path that examines its migration on its host. */
+static int find_vm(const struct cli *cli, const char *name, const char *to, json_t **ret,
                    char **ret_path, struct err *err)
 {
-    _cleanup_json_ json_t *vms = NULL, *status = NULL;
+    _cleanup_json_ json_t *vms = NULL;
     const json_t *vm = NULL;
-    if (cli_get(cli, "/v1/vms", &vms, err) < 0 || cli_get(cli, "/v1/status", &status, err) < 0 ||
+    if (cli_get(cli, "/v1/vms?fields=name,uuid,host,state", &vms, err) < 0 ||
         vm_find_in(vms, name, &vm, err) < 0)
         return -(int)err->code;
-    const char *host = text_or(vm, "host", "?");
-    if (strcmp(host, to) == 0)
+    if (json_path_equals(vm, "host", to))
         return err_set(err, ERR_CONFLICT, "%s is on %s already", name, to);
-    placement_warn_of_tags(name, json_object_get(vm, "tags"));
-    snprintf(uuid, UUID_SIZE, "%s", text_or(vm, "uuid", ""));
-    *ret_path = strcmp(text_or(status, "host", host), host) == 0
-                    ? xasprintf("/v1/doctor/%s?to=%s", uuid, to)
-                    : xasprintf("/v1/doctor/%s?to=%s&host=%s", uuid, to, host);
+    *ret = json_deep_copy(vm);
+    *ret_path =
+        xasprintf("/v1/doctor/%s?to=%s&host=%s", text_of(vm, "uuid"), to, text_of(vm, "host"));
     return 0;
 }
 
-/* Side effects are not findings, because they do not prevent the migration. */
-static void add_cautions(const json_t *snapshot, const char *uuid, json_t *answer)
+/* Previews skein migrate for the VM, with a copy of its local disks. */
+static json_t *preview_migration(const struct cli *cli, const json_t *vm, const char *to)
 {
-    _cleanup_(model_freep) struct model *m = NULL;
-    _cleanup_(freep) char *text = json_dumps(snapshot, JSON_COMPACT);
-    struct err ignored;
-    if (text == NULL || model_parse(text, strlen(text), &m, &ignored) < 0)
-        return;
-    int v = model_find_vm(m, uuid);
-    if (v != MODEL_NONE && m->vms[v].host != MODEL_NONE && vm_can_migrate_live(&m->vms[v]))
-        side_effects_add_cautions(answer, &m->vms[v], &m->hosts[m->vms[v].host]);
-}
-
-/* What the planner knows besides: rules, room, orders. Without it the rest is said. */
-static void add_planners(const struct cli *cli, const char *uuid, const char *to, json_t *answer)
-{
-    _cleanup_json_ json_t *snapshot = NULL;
-    struct err err = {0};
-    if (cli_get(cli, "/v1/snapshot", &snapshot, &err) < 0 ||
-        doctor_add_planners(cli, snapshot, uuid, to, json_object_get(answer, "findings"), &err) < 0)
+    json_t *preview = NULL;
+    struct err err;
+    json_t *request = json_pack("{s:s, s:[{s:s, s:s}], s:b}", "kind", "moves", "moves", "vm",
+                                text_of(vm, "uuid"), "to", to, "copy_storage", true);
+    if (json_path_equals(vm, "state", "stopped"))
+        json_object_set_new(request, "parameters", json_pack("{s:s}", "mode", "offline"));
+    if (preview_fetch_plan(cli, request, &preview, &err) < 0)
         fprintf(stderr, "skein doctor: skipped the checks that need the leader: %s\n", err.msg);
-    else
-        add_cautions(snapshot, uuid, answer);
-}
-
-/* Adds advice on a CPU model that all hosts support, and warns of mistyped tags of the VMs on the
- * host, unless host is NULL. Does nothing if there is no leader. */
-static void add_advice(const struct cli *cli, const char *host, json_t *answer)
-{
-    _cleanup_json_ json_t *snapshot = NULL;
-    _cleanup_(model_freep) struct model *m = NULL;
-    struct err ignored;
-    if (cli_get(cli, "/v1/snapshot", &snapshot, &ignored) < 0)
-        return;
-    JSON_EACH (vm, json_at(snapshot, "vms"))
-        if (host != NULL && json_path_equals(vm, "host", host))
-            placement_warn_of_tags(text_of(vm, "name"), json_object_get(vm, "tags"));
-    _cleanup_(freep) char *text = json_dumps(snapshot, JSON_COMPACT);
-    if (text != NULL && model_parse(text, strlen(text), &m, &ignored) == 0)
-        json_object_update_new(
-            answer, json_pack("{s:o*}", "common_cpu", common_cpu_recommend_baseline_model(m)));
+    return preview;
 }
 
 static bool has_cpu_finding(const json_t *answer)
@@ -81,6 +49,25 @@ static bool has_cpu_finding(const json_t *answer)
     const json_t *findings = json_at(answer, "findings");
     return json_find_object_by_string(findings, "code", "CPU_MODEL") != NULL ||
            json_find_object_by_string(findings, "code", "CPU_FEATURE") != NULL;
+}
+
+/* Adds what only the whole fleet shows. vm is NULL for the check of the host itself. */
+static void add_obstacles(const struct cli *cli, const json_t *vm, const char *host, json_t *answer)
+{
+    _cleanup_(freep) char *path =
+        xasprintf("/v1/obstacles?to=%s%s%s", host, vm != NULL ? "&vm=" : "", text_of(vm, "uuid"));
+    _cleanup_json_ json_t *known = fetch_optional(cli, path);
+    if (vm != NULL) {
+        _cleanup_json_ json_t *preview = preview_migration(cli, vm, host);
+        doctor_merge_findings(json_at(answer, "findings"), json_at(preview, "refused"),
+                              json_at(known, "findings"));
+    }
+    json_object_set(answer, "cautions", json_at(known, "cautions"));
+    if (vm == NULL || has_cpu_finding(answer))
+        json_object_set(answer, "common_cpu", json_at(known, "common_cpu"));
+    text_tidy_json(&known);
+    JSON_EACH (warning, json_at(known, "warnings"))
+        fprintf(stderr, "warning: %s\n", json_string_value(warning));
 }
 
 static char *remedy_cell(const json_t *finding)
@@ -180,8 +167,7 @@ CLI_COMMAND(
              "  skein doctor web1 hv2\n"
              "  skein doctor -o json | jq -r '.findings[].code'\n"))
 {
-    _cleanup_json_ json_t *answer = NULL;
-    char uuid[UUID_SIZE];
+    _cleanup_json_ json_t *answer = NULL, *found = NULL;
     if (codes)
         return print_codes(cli);
     const char *vm = cli->n_operands == 2 ? cli->operands[0] : NULL;
@@ -195,18 +181,13 @@ CLI_COMMAND(
     }
     if (vm == NULL)
         path = xasprintf("/v1/doctor%s%s", to[0] != '\0' ? "?host=" : "", to);
-    else if (find_vm(cli, vm, to, uuid, &path, err) < 0)
+    else if (find_vm(cli, vm, to, &found, &path, err) < 0)
         return cli_failed(err);
     if (cli_get(cli, path, &answer, err) < 0)
         return cli_failed(err);
-    if (vm == NULL && to[0] != '\0' && strcmp(text_or(answer, "host", to), to) != 0) {
-        err_set(err, ERR_UNSUPPORTED, "this agent is too old to forward the check to %s", to);
-        return cli_failed(err);
-    }
-    if (vm != NULL)
-        add_planners(cli, uuid, to, answer);
-    if (vm == NULL || has_cpu_finding(answer))
-        add_advice(cli, vm == NULL ? text_at(answer, "host") : NULL, answer);
+    add_obstacles(cli, found, vm != NULL ? to : text_of(answer, "host"), answer);
+    if (cli->format != CLI_JSON)
+        text_tidy_json(&answer);
     _cleanup_(freep) char *none =
         vm != NULL ? xasprintf("nothing is in the way of moving %s to %s", vm, to)
                    : xasprintf("nothing is wrong with %s", text_or(answer, "host", "?"));

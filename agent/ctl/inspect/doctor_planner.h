@@ -1,15 +1,11 @@
-/* doctor_planner.h - what the planner holds against a move, beside what the two hypervisors say. */
+/* doctor_planner.h - merges what the leader holds against a move into the hypervisors' findings. */
 #ifndef SKEIN_AGENT_CTL_INSPECT_DOCTOR_PLANNER_H
 #define SKEIN_AGENT_CTL_INSPECT_DOCTOR_PLANNER_H
 
 #include <jansson.h>
 
-#include "agent/ctl/common/cli.h"
-
-/* Adds the planner's refusals to findings (code, evidence, remedy, advice): rules, capacity,
- * operator commands and shared storage, according to the snapshot. Refusals due to unknown data and
- * duplicate codes are skipped. cli is as in preview_plan_from_snapshot(). */
-int doctor_add_planners(const struct cli *cli, const json_t *snapshot, const char *uuid,
-                        const char *to, json_t *findings, struct err *err);
+/* Adds the refusals of the move's preview, and the findings of GET /v1/obstacles. A code that is
+ * already a refusal is skipped. */
+void doctor_merge_findings(json_t *findings, const json_t *refusals, const json_t *obstacles);
 
 #endif

@@ -1,9 +1,9 @@
 #include "agent/ctl/inspect/status_view.h"
 
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/site_command.h"
 #include "agent/ctl/inspect/health_view.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/site_report.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 

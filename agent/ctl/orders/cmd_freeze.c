@@ -6,7 +6,6 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
-#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/listing.h"
 #include "agent/ctl/orders/local_hold.h"
 #include "agent/ctl/orders/vm_holds.h"
@@ -60,12 +59,6 @@ static int say(const struct cli *cli, const json_t *answer, const char *what)
     return cli_print_result(cli, answer, "%s by %s%s%s\n", what, text_or(tidy, "person", "?"),
                             text_at(tidy, "until") != NULL ? " until " : "",
                             text_of(tidy, "until"));
-}
-
-static bool is_ha_enabled(const struct cli *cli)
-{
-    _cleanup_json_ json_t *status = fetch_optional(cli, "/v1/status");
-    return status == NULL || json_path_is_true(status, "ha.enabled");
 }
 
 struct timed_args {
@@ -122,11 +115,6 @@ CLI_COMMAND(
     if (a.keeps_ha && cli->format != CLI_JSON)
         fputs("note: only protected VMs restart; the other VMs of a failed host start again after "
               "the freeze\n",
-              stderr);
-    if (!a.keeps_ha && is_ha_enabled(cli))
-        fputs("warning: the freeze also suspends high availability: no failed host is fenced, and "
-              "no VM is restarted, even after a power cut; to leave restarts working, run skein "
-              "unfreeze and freeze again with --keep-ha\n",
               stderr);
     return rc;
 }

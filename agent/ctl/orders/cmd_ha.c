@@ -19,7 +19,6 @@
 #define VMS_PER_COMMAND 200 /* as the voters accept them */
 #define FENCE_TIMEOUT_MAX_S 3600
 #define FENCES_PER_HOUR_MAX 100
-#define VMS_NAMED 10 /* in one warning */
 
 /* ---- signing ---- */
 
@@ -36,7 +35,7 @@ static int submit(const struct cli *cli, const struct sign_args *sign, json_t *c
 {
     _cleanup_json_ json_t *answer = NULL;
     struct err err = {0};
-    if (sign_command(cli, sign, command, "/v1/ha", &answer, &err) < 0)
+    if (sign_previewed(cli, sign, command, "/v1/ha", &answer, &err) < 0)
         return cli_failed(&err);
     return report(cli, answer, done);
 }
@@ -154,53 +153,6 @@ static CLI_COMMAND(
     return report(cli, answer, done);
 }
 
-/* Without its start gate, a returning host may autostart a VM that now runs elsewhere. */
-static void warn_of_lost_hosts(const json_t *ha)
-{
-    JSON_EACH (h, json_object_get(ha, "hosts"))
-        if (json_is_true(json_object_get(h, "proven")))
-            fprintf(stderr,
-                    "warning: host %s is still lost; when it returns, check that it does not start "
-                    "the VMs that were restarted elsewhere\n",
-                    text_or(h, "host", "?"));
-}
-
-static bool may_need_restart(const json_t *vm)
-{
-    return json_path_is_true(vm, "protected") && (json_path_equals(vm, "availability", "down") ||
-                                                  json_path_equals(vm, "availability", "unknown"));
-}
-
-/* Only its host can protect a VM again, and only after the VM has run or was acknowledged. */
-static void warn_of_abandoned_vms(const json_t *ha)
-{
-    _cleanup_(buf_done) struct buf names = {0};
-    size_t n = 0;
-    JSON_EACH (vm, json_object_get(ha, "vms"))
-        if (may_need_restart(vm) && n++ < VMS_NAMED)
-            buf_addf(&names, "%s%s", n > 1 ? ", " : "", text_or(vm, "name", "?"));
-    if (n > VMS_NAMED)
-        buf_addf(&names, " and %zu more", n - VMS_NAMED);
-    if (n > 0)
-        fprintf(stderr,
-                "warning: disabling high availability gives up the restart of the VMs that are "
-                "down or unreachable, even if you enable it again: %s\n"
-                "These VMs stay down, unless skein cluster start is still starting them. List them "
-                "with skein ha status, and once their host is up, run: skein vm start VM\n",
-                names.data);
-}
-
-int ha_warn_before_disabling(const struct cli *cli, struct err *err)
-{
-    _cleanup_json_ json_t *ha = NULL;
-    if (ha_fetch(cli, NULL, &ha, err) < 0)
-        return -(int)err->code;
-    text_tidy_json(&ha);
-    warn_of_lost_hosts(ha);
-    warn_of_abandoned_vms(ha);
-    return 0;
-}
-
 static CLI_COMMAND(
     cmd_disable, struct sign_args, sign, (.name = "ha disable", .formats = CLI_JSON),
     "usage: skein ha disable\n\n"
@@ -210,8 +162,6 @@ static CLI_COMMAND(
     "them. The command names these VMs first. Start each of them with skein vm start.\n\n",
     SIGNED_BY(sign), EXAMPLES("  skein ha disable --reason \"moving to another data centre\"\n"))
 {
-    if (ha_warn_before_disabling(cli, err) < 0)
-        return cli_failed(err);
     return submit(cli, &sign, json_pack("{s:s}", "type", "ha-disable"),
                   "High availability is disabled.");
 }

@@ -4,19 +4,18 @@
 #include <string.h>
 
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/vm_connections.h"
 #include "agent/ctl/common/vm_find.h"
-#include "agent/ctl/orders/vm_holds.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/plan/placement.h"
 #include "agent/ctl/plan/reservations.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/plan/wait.h"
-#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/migration.h"
 #include "proto/base/names.h"
@@ -138,13 +137,16 @@ static bool add_group(const struct cli *cli, json_t *command, int64_t *mib)
 static int post_request(const struct cli *cli, const struct signer *signer, const json_t *vm,
                         json_t *command, json_t **ret, struct err *err)
 {
+    _cleanup_json_ json_t *owned = command;
+    if (command_preview(cli, signer, command, err) < 0)
+        return -(int)err->code;
     _cleanup_json_ json_t *group = json_deep_copy(command);
     struct err second;
     int64_t mib =
         sat_add(MAX(number_at(vm, "memory_mib"), 0), MAX(number_at(vm, "local_disk_mib"), 0));
     int64_t mib_s = number_at(command, "parameters.bandwidth_mib_s");
-    int rc = sign_post_for(cli, signer, lifetime_for_request(mib, mib_s), command, "/v1/migrations",
-                           ret, err);
+    int rc = sign_post_for(cli, signer, lifetime_for_request(mib, mib_s), TAKE_PTR(owned),
+                           "/v1/migrations", ret, err);
     if (rc == 0 || strstr(err->msg, "RULE_AFFINITY") == NULL || !add_group(cli, group, &mib))
         return rc;
     int again = sign_post_for(cli, signer, lifetime_for_request(mib, mib_s), TAKE_PTR(group),
@@ -156,19 +158,6 @@ static int post_request(const struct cli *cli, const struct signer *signer, cons
     if (again < 0)
         *err = second;
     return again;
-}
-
-/* Warns that the user's migration overrides a hold on the VM. */
-static void warn_of_holds(const struct cli *cli, const json_t *vm)
-{
-    _cleanup_json_ json_t *holds = NULL;
-    cli_get(cli, "/v1/holds", &holds, &(struct err){0});
-    _cleanup_json_ json_t *rows = vm_holds_filter_by_uuid(holds, text_of(vm, "uuid"));
-    JSON_EACH (row, rows)
-        if (json_path_equals(row, "source", "user") || json_path_equals(row, "source", "metadata"))
-            fprintf(stderr, "warning: %s is held by %s until %s; your request overrides the hold\n",
-                    text_of(row, "vm"), text_or(row, "person", "its metadata"),
-                    LOCAL_TIMESTAMP(time_at(row, "until")));
 }
 
 /* The planner cannot change signed settings, so the connections are chosen before the signature. */
@@ -217,14 +206,10 @@ static int request(const struct cli *cli, const struct sign_args *args,
         return rc;
     bool has_settings = way_given(given) || given->place != NULL || choice->accepted != 0 ||
                         choice->mode == MIGRATE_OFFLINE;
-    warn_of_holds(cli, vm);
-    placement_warn_of_tags(text_of(vm, "name"), json_object_get(vm, "tags"));
     const char *to = cli->n_operands > 1 ? cli->operands[1] : text_or(vm, "host", "");
     _cleanup_(freep) char *chosen = NULL;
     if (cli->n_operands > 1 && choice->mode == MIGRATE_OFFLINE)
         placement_warn_of_rules(cli, text_or(vm, "uuid", ""), to);
-    else if (cli->n_operands > 1)
-        placement_warn_of_heat(cli, text_or(vm, "uuid", ""), to);
     if (cli->n_operands == 1 && choice->mode != MIGRATE_STORAGE) {
         if ((rc = placement_destination(cli, vm, choice->storage != MIGRATE_STORAGE_NONE, &chosen,
                                         err)) < 0)

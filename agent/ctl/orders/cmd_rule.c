@@ -364,7 +364,7 @@ static CLI_COMMAND(
         json_decref(command);
         return rc < 0 ? cli_failed(err) : 0;
     }
-    if (sign_command(cli, &args.sign, command, "/v1/rules", &answer, err) < 0)
+    if (sign_previewed(cli, &args.sign, command, "/v1/rules", &answer, err) < 0)
         return cli_failed(err);
     cli_print_result(cli, answer, "Added rule %s.\n", cli->operands[0]);
     print_consequences_of_pin(cli, &args);
@@ -431,10 +431,6 @@ static int set_rule(const struct cli *cli, const struct rule_args *a, json_t *ch
     json_t *command = set_command(a, current, changes, seconds);
     if (json_at(command, "suspend") == NULL)
         ha_risk_warn_for_rule(cli, json_at(command, "rule"));
-    if (json_array_size(json_at(changes, "vms")) == 1 &&
-        ends_with(text_of(current, "rule.type"), "affinity"))
-        fputs("warning: --vms replaces the rule's VMs, and this rule has no effect with one VM\n",
-              stderr);
     if (command_post_if_changed(cli, signer, command, "/v1/rules", &answer, err) < 0 ||
         cli_get(cli, "/v1/rules", ret, err) < 0)
         return -(int)err->code;

@@ -7,7 +7,6 @@
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/tag_catalog.h"
 #include "agent/ctl/orders/cmd_cluster.h"
-#include "agent/ctl/plan/placement.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/tag_key.h"
@@ -208,8 +207,6 @@ static int change_tags(const struct cli *cli, const struct sign_args *sign, cons
     storage_warn_if_copies_are_allowed(changes);
     JSON_EACH (subject, subjects) {
         enum tag_kind kind = json_is_true(json_object_get(subject, "is_host")) ? TAG_HOST : TAG_VM;
-        if (kind == TAG_VM)
-            placement_warn_of_tags(text_of(subject, "name"), changes);
         JSON_EACH_MEMBER (key, value, changes) {
             _cleanup_(freep) char *setting = tag_setting(kind, text_or(subject, "id", ""), key);
             if (json_is_null(value) &&

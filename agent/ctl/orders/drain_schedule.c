@@ -60,30 +60,16 @@ static msec lifetime_of_work(const json_t *preview)
     return MAX(lifetime_for_work(0, number_at(preview, "ms"), mib), DAY_MS);
 }
 
-static size_t count_common_hosts(const json_t *a, const json_t *b)
+/* Returns the waiting schedule that an unchanged command repeats. */
+static const json_t *find_schedule(const json_t *orders, const json_t *command)
 {
-    size_t n = 0;
-    JSON_EACH (host, json_at(a, "hosts"))
-        n += json_list_contains(json_at(b, "hosts"), json_string_value(host));
-    return n;
-}
-
-/* Returns the waiting schedule of the same hosts, and mentions those that only overlap. */
-static const json_t *find_earlier_schedule(const json_t *orders, const json_t *command)
-{
-    const json_t *same = NULL;
-    JSON_EACH (order, orders) {
-        size_t n = count_common_hosts(order, command);
-        if (n == 0 || !json_is_false(json_at(order, "started")))
-            continue;
-        if (n == json_array_size(json_at(order, "hosts")) &&
-            count_common_hosts(command, order) == json_array_size(json_at(command, "hosts")))
-            same = order;
-        else
-            fprintf(stderr, "note: the order %s also drains some of these hosts, at %s\n",
-                    text_of(order, "id"), text_of(order, "start_at"));
-    }
-    return same;
+    JSON_EACH (order, orders)
+        if (json_is_false(json_at(order, "started")) &&
+            json_list_contains(json_at(order, "hosts"),
+                               json_string_value(json_array_get(json_at(command, "hosts"), 0))) &&
+            time_at(order, "start_at") == time_at(command, "start_at"))
+            return order;
+    return NULL;
 }
 
 static void print_result(const struct cli *cli, json_t *command, const char *digest, bool changed)
@@ -109,14 +95,13 @@ int drain_schedule_submit(const struct cli *cli, const struct sign_args *sign, j
     json_put_string(command, "type", "drain-schedule");
     if (sign_open(cli, sign, &signer, err) < 0 || cli_get(cli, "/v1/orders", &orders, err) < 0)
         return -(int)err->code;
-    const json_t *earlier = find_earlier_schedule(json_at(orders, "orders"), command);
+    const json_t *earlier = find_schedule(json_at(orders, "orders"), command);
     if (earlier != NULL && sign->lifetime == NULL && command_is_unchanged(cli, signer, command)) {
         print_result(cli, command, text_of(earlier, "id"), false);
         return 0;
     }
-    if (earlier != NULL)
-        fprintf(stderr, "note: this replaces the drain that is scheduled for %s\n",
-                text_of(earlier, "start_at"));
+    if (command_preview_unsigned(cli, command, err) < 0)
+        return -(int)err->code;
     drain_print_preview(cli->format == CLI_JSON ? stderr : stdout, preview, !sign->yes,
                         cli->format == CLI_WIDE);
     if (!sign->yes && !isatty(STDIN_FILENO))

@@ -12,7 +12,5 @@ int ha_fetch(const struct cli *cli, const char *host, json_t **ret, struct err *
 
 /* Since when a lost host in the result of ha_fetch() has been unreachable. To be freed. */
 char *ha_lost_since_text(const json_t *host);
-/* Warns of what disabling high availability would do to lost hosts and their VMs. */
-int ha_warn_before_disabling(const struct cli *cli, struct err *err);
 
 #endif

@@ -5,16 +5,19 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/output.h"
-#include "agent/ctl/common/site_command.h"
+#include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/site_report.h"
 #include "planner/core/site_waves.h"
 #include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 #define DAY_S 86400
 #define LIFETIME_S (30 * DAY_S)
@@ -69,7 +72,10 @@ static int forecast(const struct cli *cli, json_t *order, bool with_shut_off, js
         return -(int)err->code;
     if (checks_tag && check_tag(snapshot, text_at(order, "together"), err) < 0)
         return -(int)err->code;
-    return site_forecast(cli, order, with_shut_off, ret, err);
+    return preview_fetch_plan(cli,
+                              json_pack("{s:s, s:o, s:b}", "kind", "wave", "order",
+                                        json_copy(order), "shut_off", with_shut_off),
+                              ret, err);
 }
 
 static int not_drained(const char *site, struct err *err)
@@ -115,9 +121,17 @@ static int show(const struct cli *cli, const struct site_drain_args *a, const js
 static int show_report(const struct cli *cli, const struct site_drain_args *a, const json_t *drain,
                        const json_t *rest, struct err *err)
 {
-    _cleanup_json_ json_t *report = NULL;
-    if (site_report(cli, rest, &report, err) < 0)
+    _cleanup_json_ json_t *waves = NULL, *report = json_deep_copy(rest);
+    if (cli_http_get_json(cli, &waves, err, "/v1/waves?site=%s&to_site=%s", text_of(rest, "site"),
+                          text_of(rest, "to_site")) < 0)
         return -(int)err->code;
+    json_put_string(report, "kind", "report");
+    json_put_integer(report, "vms_left",
+                     number_at(rest, "vms") +
+                         (json_int_t)json_array_size(json_at(rest, "blocked")));
+    json_object_del(report, "ends_at");
+    json_object_del(report, "mappings");
+    json_object_update(report, waves);
     if (json_is_object(json_object_get(drain, "forecast")))
         json_object_set(report, "signed_forecast", json_object_get(drain, "forecast"));
     return show(cli, a, report, true, err);
@@ -169,7 +183,8 @@ static char *progress_line(const json_t *status, const json_t *drain, const json
     if (text_at(drain, "reason") != NULL)
         buf_addf(&line, "; %s", text_at(drain, "reason"));
     else if (next != NULL && time_at(next, "starts_at") > time_at(rest, "at"))
-        buf_addf(&line, "; the next wave starts at %.16s UTC", text_or(next, "starts_at", "?"));
+        buf_addf(&line, "; the next wave starts at %s",
+                 LOCAL_TIMESTAMP(time_at(next, "starts_at")));
     else if (next == NULL && json_array_size(json_at(rest, "blocked")) == 0)
         buf_adds(&line, "; waiting for all hosts to report that they are empty");
     JSON_EACH (m, moving) {
@@ -375,7 +390,8 @@ static int pause_drain(const struct cli *cli, const struct site_drain_args *a,
     if (json_array_size(removed) == 0)
         return not_drained(a->site, err);
     _cleanup_json_ json_t *result = json_pack("{s:s, s:O}", "site", a->site, "removed", removed);
-    _cleanup_(freep) char *resume = site_drain_command(newest);
+    _cleanup_(freep) char *resume = site_drain_format_command(newest);
+    text_tidy(resume);
     if (cli->format == CLI_JSON)
         cli_print_json(result);
     else if (json_path_equals(

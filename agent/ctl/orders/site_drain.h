@@ -31,13 +31,6 @@ int site_drain_run(const struct cli *cli, const struct site_drain_args *a, struc
  * Only a report has "migrations", and in its moves "uuid" and, after a rollback, "rolled_back_by".
  */
 
-/* Previews the site drain in `order` (agent/core/orders/site_drain.h). If with_shut_off is set,
- * shut-off VMs that can move to the new site are listed under "shut_off" instead of "blocked". */
-int site_forecast(const struct cli *cli, json_t *order, bool with_shut_off, json_t **ret,
-                  struct err *err);
-/* remaining: the forecast for the VMs that have not moved yet. */
-int site_report(const struct cli *cli, const json_t *remaining, json_t **ret, struct err *err);
-
 void site_print(FILE *to, const json_t *doc);
 void site_write_page(FILE *to, const json_t *doc);
 

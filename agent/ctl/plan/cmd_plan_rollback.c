@@ -1,11 +1,10 @@
 /* skein plan rollback: a signed request that what a plan moved goes back to where it was. */
 #include <unistd.h>
 
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/lifetime.h"
-#include "agent/ctl/common/site_command.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/show/text.h"
@@ -54,96 +53,16 @@ static int moves_back(const json_t *doc, FILE *to, json_t **ret, struct err *err
     return 0;
 }
 
-static bool leaves_drained_site(const json_t *doc, const json_t *order)
-{
-    JSON_EACH (step, json_at(doc, "body.steps"))
-        JSON_EACH (action, json_object_get(step, "actions"))
-            if (text_is_move(action) && has_succeeded(doc, text_of(action, "id")) &&
-                json_list_contains(json_at(order, "hosts"), text_at(action, "from")) &&
-                !json_list_contains(json_at(order, "hosts"), text_at(action, "to")))
-                return true;
-    return false;
-}
-
-static bool warn_of_site_drain(const struct cli *cli, const json_t *doc)
-{
-    _cleanup_json_ json_t *answer = fetch_optional(cli, "/v1/orders");
-    text_tidy_json(&answer);
-    const json_t *orders = json_object_get(answer, "orders");
-    for (size_t i = json_array_size(orders); i-- > 0;) {
-        const json_t *order = json_array_get(orders, i);
-        const char *site = text_at(order, "site");
-        if (site == NULL || !leaves_drained_site(doc, order))
-            continue;
-        _cleanup_(freep) char *resume = site_drain_command(order);
-        fprintf(stderr,
-                "warning: this rollback pauses the drain of site %s; to resume the drain later, "
-                "run: %s\n",
-                site, resume);
-        return true;
-    }
-    return false;
-}
-
-/* Is a VM or a leftover file on the destination of its VM's move? */
-static bool is_at_destination(const json_t *item, const json_t *moves)
-{
-    const json_t *move = json_find_object_by_string(moves, "uuid", text_at(item, "uuid"));
-    return json_equal(json_object_get(item, "host"), json_object_get(move, "to"));
-}
-
-static void warn_of_closed_hosts(const struct cli *cli, const json_t *moves)
-{
-    _cleanup_json_ json_t *answer = fetch_optional(cli, "/v1/maintenance");
-    text_tidy_json(&answer);
-    JSON_EACH (record, json_at(answer, "hosts")) {
-        const char *host = text_of(record, "host"), *state = text_of(record, "state");
-        if (json_find_object_by_string(moves, "to", host) != NULL && strcmp(state, "up") != 0)
-            fprintf(stderr, "warning: %s accepts no VMs (%s); before the rollback, run: %s\n", host,
-                    state, SHELL("skein restore --no-return %s", host));
-    }
-}
-
-/* A dry run has no plan for the leader to check, so it looks for the usual obstacles itself. */
-static int check_obstacles(const struct cli *cli, const json_t *moves, struct err *err)
-{
-    _cleanup_json_ json_t *vms = NULL, *leftovers = NULL;
-    if (cli_call(cli, "/v1/vms", NULL, &vms, err) < 0)
-        return -(int)err->code;
-    size_t returned = 0;
-    JSON_EACH (vm, json_object_get(vms, "vms"))
-        returned += is_at_destination(vm, moves);
-    if (returned >= json_array_size(moves))
-        return err_set(err, ERR_CONFLICT,
-                       "the plan's VMs are already back on their original hosts");
-    if (cli_get(cli, "/v1/leftovers", &leftovers, err) < 0)
-        return -(int)err->code;
-    JSON_EACH (file, json_object_get(leftovers, "leftovers"))
-        if (json_path_is_true(file, "modified") && is_at_destination(file, moves))
-            return err_set(err, ERR_CONFLICT,
-                           "%s on %s was modified after the migration, and a rollback does not "
-                           "overwrite that file; move the file away",
-                           text_or(file, "path", "?"), text_or(file, "host", "?"));
-    return 0;
-}
-
 /* The plan as it is named by its own body, not by who answered. */
 static int read_plan(const struct cli *cli, json_t **ret, char digest[HASH_HEX_SIZE],
                      struct err *err)
 {
-    int rc = cli_http_get_json(cli, ret, err, "/v1/plans/%s", cli->operands[0]);
-    if (rc < 0)
-        return rc;
-    if ((rc = plan_body_digest(json_object_get(*ret, "body"), digest, err)) < 0)
-        return rc;
-    if (strncmp(digest, cli->operands[0], strlen(cli->operands[0])) != 0)
-        return err_set(err, ERR_CONFLICT, "requested plan %.64s, but the agent returned plan %.12s",
-                       cli->operands[0], digest);
+    if (plan_fetch_verified(cli, cli->operands[0], ret, digest, err) < 0)
+        return -(int)err->code;
     if (!plan_has_ended(text_of(*ret, "state")))
         return err_set(err, ERR_CONFLICT,
                        "plan %.12s is %s and must end before a rollback; try: %s", digest,
                        text_or(*ret, "state", "?"), SHELL("skein plan cancel %.12s", digest));
-    text_tidy_json(ret);
     return 0;
 }
 
@@ -156,20 +75,19 @@ static int request(const struct cli *cli, const struct rollback_args *args, stru
     if ((rc = read_plan(cli, &doc, digest, err)) < 0 ||
         (rc = moves_back(doc, cli->format == CLI_JSON ? stderr : stdout, &moves, err)) < 0)
         return rc;
-    if (!warn_of_site_drain(cli, doc))
-        warn_of_closed_hosts(cli, moves);
-    if (args->dry_run)
-        return check_obstacles(cli, moves, err);
-    if ((rc = sign_open(cli, &args->sign, signer, err)) < 0)
+    _cleanup_json_ json_t *command =
+        json_pack("{s:s, s:s%, s:s, s:O}", "type", "rollback", "plan", digest,
+                  (size_t)(PLAN_ID_SIZE - 1), "digest", digest, "moves", moves);
+    /* Only a dry run ends with the preview's refusal, because the plan gives the exact reason. */
+    rc = command_preview_unsigned(cli, command, err);
+    if (args->dry_run || (rc = sign_open(cli, &args->sign, signer, err)) < 0)
         return rc;
     if (!args->sign.yes && !confirm("roll back plan %.12s as %s?", digest, sign_name(*signer)))
         return err_set(err, ERR_CANCELLED, "nothing was signed");
     _cleanup_(freep) char *path = xasprintf("/v1/plans/%.12s/rollback", digest);
-    json_t *command = json_pack("{s:s, s:s%, s:s, s:O}", "type", "rollback", "plan", digest,
-                                (size_t)(PLAN_ID_SIZE - 1), "digest", digest, "moves", moves);
     /* The VMs return with the same data, but may get a smaller share of the link. */
     msec needed = 2 * lifetime_for_plan(0, json_object_get(doc, "body"));
-    return sign_post_for(cli, *signer, needed, command, path, ret, err);
+    return sign_post_for(cli, *signer, needed, TAKE_PTR(command), path, ret, err);
 }
 
 CLI_COMMAND(

@@ -1,6 +1,5 @@
 #include "agent/ctl/plan/placement.h"
 
-#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/common/shortfall.h"
 #include "agent/ctl/show/table.h"
@@ -28,16 +27,6 @@ static void warn(const char *text)
     fprintf(stderr, "warning: %s\n", json_string_value(json_array_get(line, 0)));
 }
 
-void placement_warn_of_tags(const char *vm, json_t *tags)
-{
-    struct err err;
-    JSON_EACH_MEMBER (key, value, tags)
-        if (json_is_string(value) && way_check_tag(key, json_string_value(value), &err) < 0) {
-            err_wrap(&err, "%s", vm);
-            warn(err.msg);
-        }
-}
-
 int placement_read_xml(const char *path, json_t **ret, struct err *err)
 {
     int rc = domain_file_read(path, ret, err);
@@ -60,12 +49,11 @@ int placement_add_tags_to_request(json_t *request, const char *const *lists, str
     JSON_EACH_MEMBER (key, value, tags) {
         if (tag_check(key, json_string_value(value), err) < 0)
             return err_wrap(err, "--tag");
-        if (strcmp(key, WAY_TAG) != 0 &&
-            (tag_value_check(TAG_VM, key, json_string_value(value), err) < 0 ||
-             tag_key_check_spelling(TAG_VM, key, err) < 0))
+        if (way_check_tag(key, json_string_value(value), err) < 0 ||
+            tag_value_check(TAG_VM, key, json_string_value(value), err) < 0 ||
+            tag_key_check_spelling(TAG_VM, key, err) < 0)
             warn(err->msg);
     }
-    placement_warn_of_tags("--tag", tags);
     json_object_update_missing(tags, json_object_get(request, "tags"));
     return json_object_set(request, "tags", tags);
 }
@@ -335,32 +323,5 @@ void placement_warn_of_rules(const struct cli *cli, const char *uuid, const char
         return;
     _cleanup_(freep) char *text =
         xasprintf("do not start the VM on %s: %s", host, text_or(why, "message", ""));
-    warn(text);
-}
-
-static bool is_warm(const struct cli *cli, const char *name)
-{
-    _cleanup_json_ json_t *answer = fetch_optional(cli, "/v1/hosts?fields=name,thermal");
-    const json_t *host = json_find_object_by_string(json_at(answer, "hosts"), "name", name);
-    return strcmp(text_or(host, "thermal.state", "ok"), "ok") != 0;
-}
-
-void placement_warn_of_heat(const struct cli *cli, const char *uuid, const char *host)
-{
-    _cleanup_json_ json_t *answer = NULL;
-    _cleanup_json_ json_t *request =
-        json_pack("{s:s, s:s, s:b, s:i, s:i}", "vm", uuid, "host", host, "copy_storage", true,
-                  "n_plus", 0, "reserve_seconds", 0);
-    struct err err;
-    if (request == NULL || !is_warm(cli, host) || post_placement(cli, request, &answer, &err) < 0)
-        return;
-    const json_t *rejected = json_array_get(json_at(answer, "rejected"), 0);
-    const char *why = strcmp(text_or(rejected, "code", ""), "NO_HEADROOM") == 0
-                          ? text_at(rejected, "message")
-                          : text_at(json_array_get(json_at(answer, "ranking"), 0), "drawback");
-    if (why == NULL)
-        return;
-    _cleanup_(freep) char *text =
-        xasprintf("%s; omit the host to let Skein choose a destination", why);
     warn(text);
 }

@@ -33,10 +33,4 @@ int placement_destination(const struct cli *cli, const json_t *vm, bool copy_sto
 /* Prints a warning if a placement rule forbids starting the shut-off VM on the host. */
 void placement_warn_of_rules(const struct cli *cli, const char *uuid, const char *host);
 
-/* Prints a warning for each mistyped migration tag of the VM. */
-void placement_warn_of_tags(const char *vm, json_t *tags);
-
-/* Prints a warning if the host is too hot for a placement of the running VM. */
-void placement_warn_of_heat(const struct cli *cli, const char *uuid, const char *host);
-
 #endif

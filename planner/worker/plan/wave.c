@@ -1,6 +1,7 @@
 /* wave.c - plans the next wave of a site drain, or forecasts all of its waves. */
 #include "planner/core/model/site_map.h"
 #include "planner/core/model/sites.h"
+#include "planner/core/site_report.h"
 #include "planner/core/site_waves.h"
 #include "planner/worker/plan/planning_priv.h"
 #include "planner/worker/shared/search.h"
@@ -196,6 +197,7 @@ static int forecast(const struct planning *p, struct model *m, struct site_waves
                             "ends_at", canon_time((uint64_t)end), "link", link_json(link),
                             "mappings", mappings_json(m, link, site), "waves", list, "blocked",
                             blocked_json(m, waves, order));
+    site_report_add_totals(doc, "predicted");
     if (p->request->shut_off)
         add_shut_off(m, shared, order, doc);
     *ret = planning_make_result_from_outcome(doc);

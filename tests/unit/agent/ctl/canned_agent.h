@@ -12,11 +12,11 @@
 
 #include "agent/ctl/commands.h"
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/preview.h"
 #include "agent/ctl/show/text.h"
 #include "agent/io/http/http.h"
 #include "planner/core/plan/plan_doc.h"
 #include "proto/canon.h"
+#include "tests/unit/agent/ctl/local_preview.h"
 #include "tls/signed/envelope.h"
 
 /* ---- the canned agent ---- */
@@ -55,7 +55,7 @@ static inline void answer_preview(struct http *http, uint64_t token, const Skein
         if (strcmp(answers[i].path, "/v1/snapshot") == 0)
             snapshot = json_loads(answers[i].body, 0, NULL);
     json_t *request = json_loadb((const char *)call->body.data, call->body.len, 0, NULL);
-    int rc = preview_plan_from_snapshot(NULL, snapshot, request, &result, &err);
+    int rc = preview_locally(snapshot, request, &result, &err);
     if (rc < 0)
         result =
             json_pack("{s:{s:s, s:s}}", "error", "code", err_name(err.code), "message", err.msg);

@@ -5,8 +5,10 @@
 #include "agent/ctl/inspect/doctor_planner.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/model.h"
+#include "planner/core/obstacles.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
+#include "tests/unit/agent/ctl/local_preview.h"
 
 #define VM1 "00000000-0000-4000-8000-000000000001" /* of 4096 MiB, on hv1 */
 
@@ -31,19 +33,41 @@ static json_t *named(json_t *doc, const char *list, const char *name)
     return NULL;
 }
 
+/* Adds what the leader would answer for this snapshot. A user's request ignores a back-off. */
+static int add_planners(const json_t *doc, const char *to, json_t *findings, struct err *err)
+{
+    _cleanup_(model_freep) struct model *m = NULL;
+    _cleanup_(freep) char *text = json_dumps(doc, JSON_COMPACT);
+    _cleanup_json_ json_t *preview = NULL, *asked = json_deep_copy(doc);
+    assert_ok(model_parse(text, strlen(text), &m, err), err);
+    if (model_find_host(m, to) == MODEL_NONE)
+        return 0;
+    json_t *rules = json_object_get(asked, "rules");
+    for (size_t i = json_array_size(rules); i-- > 0;)
+        if (starts_with(text_of(json_array_get(rules, i), "name"), MODEL_BACK_OFF))
+            json_array_remove(rules, i);
+    json_t *request = json_pack("{s:s, s:[{s:s, s:s}], s:b}", "kind", "moves", "moves", "vm", VM1,
+                                "to", to, "copy_storage", true);
+    _cleanup_json_ json_t *obstacles =
+        obstacles_list(m, model_find_vm(m, VM1), model_find_host(m, to));
+    int rc = preview_locally(asked, request, &preview, err);
+    doctor_merge_findings(findings, json_object_get(preview, "refused"), obstacles);
+    return rc;
+}
+
 /* The one code that is found on the way from hv1 to that host; "" for none. */
 static void check(const json_t *doc, const char *to, const char *code)
 {
     struct err err = {0};
     _cleanup_json_ json_t *findings = json_array();
-    assert_ok(doctor_add_planners(NULL, doc, VM1, to, findings, &err), &err);
+    assert_ok(add_planners(doc, to, findings, &err), &err);
     assert_int_equal(json_array_size(findings), code[0] != '\0');
     const json_t *found = json_array_get(findings, 0);
     assert_string_equal(text_or(found, "code", ""), code);
     assert_true(found == NULL || (strlen(text_or(found, "evidence", "")) > 10 &&
                                   strlen(text_or(found, "remedy", "")) > 5));
     /* once is enough */
-    assert_ok(doctor_add_planners(NULL, doc, VM1, to, findings, &err), &err);
+    assert_ok(add_planners(doc, to, findings, &err), &err);
     assert_int_equal(json_array_size(findings), code[0] != '\0');
 }
 
@@ -99,7 +123,7 @@ static void a_rest_after_failures_is_advice(void **state)
                                     MODEL_BACK_OFF
                                     "vm01 rests until 2026-12-22T17:11:36Z, after 1 failed move",
                                     "type", "keep", "enforcement", "must", "vms", VM1));
-    assert_ok(doctor_add_planners(NULL, doc, VM1, "hv3", findings, &err), &err);
+    assert_ok(add_planners(doc, "hv3", findings, &err), &err);
     assert_int_equal(json_array_size(findings), 1);
     const json_t *found = json_array_get(findings, 0);
     assert_string_equal(text_or(found, "code", ""), "BACK_OFF");
@@ -136,9 +160,9 @@ static void each_missing_network_is_told(void **state)
     json_object_set_new(named(doc, "vms", "vm01"), "networks", json_pack("[s, s]", "n1", "n2"));
     /* a piece of advice with the same code is no refusal */
     json_array_append_new(findings, json_pack("{s:s, s:b}", "code", "NETWORK", "advice", 1));
-    assert_ok(doctor_add_planners(NULL, doc, VM1, "hv3", findings, &err), &err);
+    assert_ok(add_planners(doc, "hv3", findings, &err), &err);
     assert_int_equal(count(findings, "NETWORK"), 3);
-    assert_ok(doctor_add_planners(NULL, doc, VM1, "hv3", findings, &err), &err);
+    assert_ok(add_planners(doc, "hv3", findings, &err), &err);
     assert_int_equal(count(findings, "NETWORK"), 3);
 }
 

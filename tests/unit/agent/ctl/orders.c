@@ -444,22 +444,17 @@ static void test_rollback(void **unused _unused_)
     snprintf(post, sizeof post, "/v1/plans/%.12s/rollback", digest);
     _cleanup_(freep) char *text = json_dumps(doc, 0);
     answer_with("GET", path, 200, text);
-    answer_with("GET", "/v1/leftovers", 200, "{\"leftovers\":[]}");
     answer_with("POST", post, 200, "{\"plan\":\"aaaabbbbcccc\",\"state\":\"APPROVED\"}");
     _cleanup_(freep) char *dry = xasprintf("plan rollback --dry-run %.12s", digest),
                           *line = xasprintf("plan rollback --yes --key @olga.key %.12s", digest);
-    answer_with("GET", "/v1/vms", 200, "{\"vms\":[{\"uuid\":\"" UUID_WEB "\",\"host\":\"hv3\"}]}");
-    expect(dry, 1, "  web1  back to hv3\n",
-           "error: CONFLICT: the plan's VMs are already back on their original hosts\n");
-    answer_with("GET", "/v1/vms", 200, "{\"vms\":[{\"uuid\":\"" UUID_WEB "\",\"host\":\"hv7\"}]}");
-    expect(dry, 0, "  web1  back to hv3\n", "");
-    answer_with("GET", "/v1/maintenance", 200,
-                "{\"hosts\":[{\"host\":\"hv3\",\"state\":\"draining\"}]}");
-    expect(dry, 0, "  web1  back to hv3\n",
-           "warning: hv3 accepts no VMs (draining); before the rollback, run: skein restore "
-           "--no-return hv3\n");
-    answer_with("GET", "/v1/maintenance", 200, "{\"hosts\":[]}");
-    assert_null(posted);
+    answer_with("POST", "/v1/commands/check", 409,
+                "{\"error\":{\"code\":\"CONFLICT\",\"message\":\"the VMs are back\"}}");
+    expect(dry, 1, "  web1  back to hv3\n", "error: CONFLICT: the VMs are back\n");
+    answer_with("POST", "/v1/commands/check", 200,
+                "{\"warnings\":[{\"message\":\"hv3 accepts no VMs\"}]}");
+    expect(dry, 0, "  web1  back to hv3\n", "warning: hv3 accepts no VMs\n");
+    assert_null(strstr(posted, "signature"));
+    answer_with("POST", "/v1/commands/check", 200, "{\"warnings\":[]}");
     expect(line, 0, "  web1  back to hv3\naaaabbbbcccc\n", "");
     _cleanup_json_ json_t *command = posted_command("olga");
     assert_string_equal(text_at(command, "digest"), digest);

@@ -191,12 +191,18 @@ static void test_migrate(void **unused _unused_)
                 "{\"error\":{\"code\":\"CONFLICT\",\"message\":\"no plan: hv7 lacks 2 GiB\"}}");
     expect_error("migrate --key @olga.key web1 hv7", 1, "CONFLICT: no plan: hv7 lacks 2 GiB");
     answer_with("POST", "/v1/migrations", 200, "{\"plan\":\"123456789abc\"}");
-    answer_with("GET", "/v1/holds", 200,
-                "{\"all\":[{\"vm\":\"web1\",\"uuid\":\"" UUID_WEB "\",\"source\":\"user\","
-                "\"person\":\"anna\",\"until\":\"2026-11-22T12:00:00.000Z\"}]}");
+    _cleanup_(freep) char *certificate = path_in(&world, "olga.pem"),
+                          *key = path_in(&world, "olga.key");
+    _cleanup_(identity_freep) struct identity *olga = NULL;
+    assert_int_equal(identity_load(certificate, key, NULL, NULL, &olga, &(struct err){0}), 0);
+    _cleanup_(freep) char *users =
+        xasprintf("{\"users\":[{\"name\":\"olga\",\"key\":\"%s\"}]}", identity_key(olga));
+    answer_with("GET", "/v1/users", 200, users);
+    answer_with(
+        "POST", "/v1/commands/check", 200,
+        "{\"changed\":true,\"warnings\":[{\"message\":\"your request overrides the hold\"}]}");
     expect("migrate --yes --key @olga.key web1 hv7", 0, "123456789abc\n",
-           "warning: web1 is held by anna until 2026-11-22T12:00:00Z; your request overrides the "
-           "hold\n"
+           "warning: your request overrides the hold\n"
            "the plan is waiting for approval; try: skein plan show 123456789abc\n");
 }
 

@@ -1,14 +1,15 @@
-#include "agent/core/state/several_vms.h"
+#include "agent/core/state/bulk_commands.h"
 
 #include "agent/core/state/version.h"
 #include "proto/json_read.h"
 
-int several_vms_check_version(const struct state *st, const json_t *command, struct err *err)
+int bulk_command_check_version(const struct state *st, const json_t *command, struct err *err)
 {
     static const struct {
         const char *type, *member, *what;
     } rows[] = {{"hold", "with", "holding several VMs at once"},
                 {"release-all", "with", "releasing several VMs at once"},
+                {"alarm-acknowledge", "with", "acknowledging several alarms at once"},
                 {"spread", "start", "starting several VMs at once"}};
 
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++)

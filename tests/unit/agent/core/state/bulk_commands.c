@@ -3,6 +3,7 @@
 #include "tests/unit/agent/core/orders/admin_fixture.h"
 
 #include "agent/core/orders/admin_vms.h"
+#include "agent/core/state/alarms.h"
 #include "agent/core/state/revision.h"
 #include "proto/json_write.h"
 
@@ -154,13 +155,38 @@ static void a_start_covers_only_what_it_names(void **unused _unused_)
     }
 }
 
+static json_t *acknowledgement_of(int first, int n)
+{
+    json_t *command =
+        json_pack("{s:s, s:s, s:o, s:i}", "type", "alarm-acknowledge", "code", "SKEIN_HOST_SILENT",
+                  "about", json_sprintf("hv%d", first), "seconds", 3600);
+    for (int host = first + 1; host < first + n; host++)
+        json_array_append_new(json_put_array(command, "with"),
+                              json_pack("{s:s, s:o}", "code", "SKEIN_HOST_SILENT", "about",
+                                        json_sprintf("hv%d", host)));
+    return command;
+}
+
+static void alarms_beyond_the_limit_acknowledge_none(void **unused _unused_)
+{
+    WITH_STATE;
+    Skein__Acknowledgement *const *list;
+    int n = 0, rc;
+    test_set_cluster_version(f.st, CLUSTER_VERSION_0_8);
+    while ((rc = said(&f, "olga", TRUST_OPERATOR, acknowledgement_of(n, 97))) == 0)
+        n += 97;
+    assert_int_equal(rc, -ERR_LIMIT);
+    assert_true(n > 0);
+    assert_int_equal(state_list_acknowledgements(f.st, &list), n);
+}
+
 static void voters_of_0_7_get_no_such_command(void **unused _unused_)
 {
     WITH_STATE;
     char uuid[UUID_SIZE];
     test_set_cluster_version(f.st, CLUSTER_VERSION_0_7);
     json_t *commands[] = {command_for("hold", 0, 2), command_for("release-all", 0, 2),
-                          start_of(test_uuid(1, uuid), "hv2")};
+                          acknowledgement_of(0, 2), start_of(test_uuid(1, uuid), "hv2")};
     for (size_t i = 0; i < ARRAY_SIZE(commands); i++)
         assert_int_equal(said(&f, "olga", TRUST_OPERATOR, commands[i]), -ERR_UNAVAILABLE);
     assert_ok(said(&f, "olga", TRUST_OPERATOR, command_for("hold", 0, 1)), &f.err);
@@ -174,6 +200,7 @@ int main(void)
         cmocka_unit_test(a_list_must_name_each_vm_once),
         cmocka_unit_test(a_host_without_a_vote_learns_only_the_signed_vms),
         cmocka_unit_test(a_start_covers_only_what_it_names),
+        cmocka_unit_test(alarms_beyond_the_limit_acknowledge_none),
         cmocka_unit_test(voters_of_0_7_get_no_such_command),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
