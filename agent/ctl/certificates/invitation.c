@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/wait_loop.h"
+#include "agent/ctl/show/local_time.h"
 #include "proto/base/clock.h"
 #include "proto/canon.h"
 #include "tls/signed/passkey.h"
@@ -95,11 +96,12 @@ int invitation_open(struct invitation *inv, const char *address, msec lifetime, 
     int rc = exchange(inv, "open", err);
     if (rc < 0)
         return rc;
-    fprintf(inv->to,
-            "Send this link to %s. It works once, until %s:\n\n  %s/#/invite/%s/%s\n\n"
-            "Waiting for the passkey. Keep this command running, or press Ctrl-C to cancel.\n",
-            inv->user, TIME_TEXT((clock_wall() + lifetime) / 1000 * 1000), inv->origin, inv->user,
-            inv->id);
+    local_time_printf(
+        inv->to,
+        "Send this link to %s. It works once, until %s:\n\n  %s/#/invite/%s/%s\n\n"
+        "Waiting for the passkey. Keep this command running, or press Ctrl-C to cancel.\n",
+        inv->user, TIME_TEXT((clock_wall() + lifetime) / 1000 * 1000), inv->origin, inv->user,
+        inv->id);
     fflush(inv->to);
     return 0;
 }

@@ -128,7 +128,7 @@ int cli_print_result(const struct cli *cli, const json_t *doc, const char *fmt, 
     if (cli->format == CLI_JSON)
         cli_print_json(doc);
     else
-        vprintf(fmt, ap);
+        local_time_vprintf(stdout, fmt, ap);
     va_end(ap);
     return 0;
 }

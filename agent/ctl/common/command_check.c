@@ -80,8 +80,8 @@ static bool print_warnings(const json_t *warnings)
         if (json_object_get(printed, message) != NULL)
             continue;
         json_put_flag(printed, message, true);
-        _cleanup_(freep) char *local = local_time_convert(message);
-        fprintf(stderr, "warning: %s%s%s\n", local, remedy != NULL ? "; " : "", or_empty(remedy));
+        local_time_printf(stderr, "warning: %s%s%s\n", message, remedy != NULL ? "; " : "",
+                          or_empty(remedy));
         has_news = true;
     }
     return has_news;

@@ -12,8 +12,8 @@ void finding_warn(const struct cli *cli, const char *code, const char *about)
     JSON_EACH (f, json_object_get(status, "health")) {
         if (strcmp(text_or(f, "code", ""), code) == 0 &&
             (about == NULL || strcmp(text_or(f, "about", ""), about) == 0))
-            fprintf(stderr, "warning: %s; %s\n", text_or(f, "message", ""),
-                    text_or(f, "remedy", ""));
+            local_time_printf(stderr, "warning: %s; %s\n", text_or(f, "message", ""),
+                              text_or(f, "remedy", ""));
     }
 }
 

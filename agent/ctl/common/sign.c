@@ -126,7 +126,7 @@ static void inspect_certificate(struct signer *s)
     if (left <= 0 || left > MIN(EXPIRY_NOTICE_MS, (subject.not_after - subject.not_before) / 3))
         return;
     fprintf(stderr, "warning: your certificate expires at %s; an admin can renew it with: %s\n",
-            TIME_TEXT(subject.not_after), SHELL("skein user renew %s", s->name));
+            LOCAL_TIMESTAMP(subject.not_after), SHELL("skein user renew %s", s->name));
 }
 
 /* Over HTTPS, the same key usually opens the connections too, and is decrypted only once. */
@@ -352,7 +352,7 @@ bool confirm(const char *format, ...)
     va_list args;
     fflush(stdout);
     va_start(args, format);
-    vfprintf(stderr, format, args);
+    local_time_vprintf(stderr, format, args);
     va_end(args);
     fputs(" [y/N] ", stderr);
     fflush(stderr);

@@ -6,6 +6,7 @@
 #include "agent/ctl/common/output.h"
 #include "agent/ctl/config/cmd_config_file.h"
 #include "agent/ctl/orders/cmd_cluster.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
 #include "proto/backup_limit.h"
 #include "proto/canon.h"
@@ -17,8 +18,9 @@ static void describe(const json_t *file, FILE *to)
 {
     _cleanup_json_ json_t *header = text_sanitize_json_copy(json_at(file, "backup"));
     const json_t *contents = json_at(header, "contents"), *orders = json_at(contents, "orders");
-    fprintf(to, "Cluster:            %s\nTaken:              %s on %s\n",
-            text_of(header, "cluster"), text_of(header, "taken_at"), text_of(header, "host"));
+    local_time_printf(to, "Cluster:            %s\nTaken:              %s on %s\n",
+                      text_of(header, "cluster"), text_of(header, "taken_at"),
+                      text_of(header, "host"));
     fprintf(to, "High availability:  %s\n",
             json_path_is_true(contents, "ha_enabled") ? "enabled" : "disabled");
     fprintf(to,

@@ -2,6 +2,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/inspect/record.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
@@ -15,8 +16,8 @@ static void print_event(const struct cli *cli, json_t *event)
     } else {
         _cleanup_json_ json_t *tidy = text_sanitize_json_copy(event);
         _cleanup_(freep) char *rest = record_details(json_object_get(tidy, "record"), true);
-        printf("%-24s %-12s %-20s %s\n", text_or(tidy, "record.at", "-"),
-               text_or(tidy, "host", "?"), text_or(tidy, "record.event", "?"), rest);
+        local_time_printf(stdout, "%-24s %-12s %-20s %s\n", text_or(tidy, "record.at", "-"),
+                          text_or(tidy, "host", "?"), text_or(tidy, "record.event", "?"), rest);
     }
     fflush(stdout);
 }

@@ -95,10 +95,8 @@ CLI_PLAIN_COMMAND(
         return 0;
     }
     text_tidy_json(&doc);
-    JSON_EACH (reason, json_at(doc, "reasons")) {
-        _cleanup_(freep) char *line = local_time_convert(json_string_value(reason));
-        puts(line);
-    }
+    JSON_EACH (reason, json_at(doc, "reasons"))
+        local_time_printf(stdout, "%s\n", json_string_value(reason));
     printf("try: %s\n", text_of(doc, "command"));
     return 0;
 }

@@ -60,8 +60,7 @@ static void print_finding(FILE *to, const json_t *finding, bool is_brief)
             text_or(finding, "code", "?"));
     if (!is_brief && about[0] != '\0')
         fprintf(to, " (%s)", about);
-    _cleanup_(freep) char *message = local_time_convert(text_or(finding, "message", "?"));
-    fprintf(to, ": %s\n", message);
+    local_time_printf(to, ": %s\n", text_or(finding, "message", "?"));
     print_acknowledgement(to, indent, finding);
     if (remedy != NULL && (!is_brief || has_pressing_remedy(finding)))
         fprintf(to, "%s" DETAIL_INDENT "to fix it: %s\n", indent, remedy);
@@ -100,6 +99,6 @@ void health_print_all(FILE *to, const json_t *status)
     JSON_EACH (finding, findings)
         print_finding(to, finding, false);
     JSON_EACH (finding, json_at(status, "expected"))
-        fprintf(to, "  expected during %s: %s\n", text_of(finding, "during"),
-                text_of(finding, "message"));
+        local_time_printf(to, "  expected during %s: %s\n", text_of(finding, "during"),
+                          text_of(finding, "message"));
 }

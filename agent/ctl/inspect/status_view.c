@@ -2,6 +2,7 @@
 
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/inspect/health_view.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/site_report.h"
 #include "proto/base/shell.h"
@@ -71,8 +72,8 @@ static void print_world(FILE *to, const json_t *status)
     const json_t *world = json_object_get(status, "world");
     const json_t *speed = json_object_get(world, "speed");
     if (json_is_number(speed))
-        fprintf(to, "world    simulated: the time is %s, running at %g times real time\n",
-                text_or(world, "at", "?"), json_number_value(speed));
+        local_time_printf(to, "world    simulated: the time is %s, running at %g times real time\n",
+                          text_or(world, "at", "?"), json_number_value(speed));
     else if (world != NULL)
         fputs("world    simulated; the simulated time is not known yet\n", to);
 }
@@ -162,8 +163,8 @@ static void print_sites(FILE *to, const json_t *status)
                 (long long)number_at(o, "vms_left"),
                 SHELL("skein drain --site %s --report", text_or(o, "site", "?")));
         if (text_at(o, "next_window_at") != NULL)
-            fprintf(to, "         the drain waits for the link's next time window, at %.16s UTC\n",
-                    text_at(o, "next_window_at"));
+            fprintf(to, "         the drain waits for the link's next time window, at %s\n",
+                    LOCAL_TIMESTAMP(time_at(o, "next_window_at")));
         if (text_at(o, "obstacle") != NULL)
             fprintf(to, "         %s\n", text_at(o, "obstacle"));
         if (json_path_equals(o, "state", "paused"))

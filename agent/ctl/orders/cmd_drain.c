@@ -10,6 +10,7 @@
 #include "agent/ctl/plan/plan_series.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/wait.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/failure_domain.h"
@@ -246,8 +247,8 @@ static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
         return drain_schedule_submit(cli, &a->sign, command_of(a, &hosts), a->schedule, preview,
                                      err);
     if (a->schedule != NULL)
-        fprintf(stderr, "note: the drain would start at %s; the preview is for now\n",
-                text_of(a->schedule, "start_at"));
+        local_time_printf(stderr, "note: the drain would start at %s; the preview is for now\n",
+                          text_of(a->schedule, "start_at"));
     if (!a->dry_run)
         return start(cli, a, &hosts, &watch, preview, err);
     if (cli->format == CLI_JSON)

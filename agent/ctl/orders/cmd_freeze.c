@@ -9,6 +9,7 @@
 #include "agent/ctl/common/listing.h"
 #include "agent/ctl/orders/local_hold.h"
 #include "agent/ctl/orders/vm_holds.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/names.h"
@@ -169,9 +170,9 @@ static int hold_locally(const struct cli *cli, int64_t seconds, const char *reas
     else if (seconds == 0)
         printf("%s has no local hold any more\n", vm);
     else if (ignores_overlays)
-        printf("%s can migrate with its current overlays until %s\n", vm, time);
+        local_time_printf(stdout, "%s can migrate with its current overlays until %s\n", vm, time);
     else
-        printf("%s is held on this host until %s\n", vm, time);
+        local_time_printf(stdout, "%s is held on this host until %s\n", vm, time);
     return 0;
 }
 

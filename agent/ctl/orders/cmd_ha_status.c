@@ -116,7 +116,7 @@ static void print_losses(const json_t *ha)
         if (!json_is_integer(json_object_get(h, "loss")))
             continue;
         _cleanup_(freep) char *since = ha_lost_since_text(h);
-        printf("Host %s is lost, and was last seen at %s. ", host, since);
+        local_time_printf(stdout, "Host %s is lost, and was last seen at %s. ", host, since);
         if (json_path_is_true(h, "proven"))
             printf("It is proven to be off (%s by %s).\n",
                    json_path_equals(h, "last_proof.kind", "fence") ? "fence device queried"

@@ -8,6 +8,7 @@
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/windows.h"
 #include "agent/ctl/orders/drain.h"
+#include "agent/ctl/show/local_time.h"
 #include "proto/base/shell.h"
 #include "proto/base/window.h"
 #include "proto/json_write.h"
@@ -47,8 +48,8 @@ int drain_schedule_read(const char *at, const char *windows, json_t *schedule, s
 static void print_schedule(const json_t *drain, const char *id)
 {
     _cleanup_(freep) char *hosts = json_join(json_at(drain, "hosts"), ", ");
-    printf("The drain of %s is scheduled for %s. To cancel it, run: %s\n", hosts,
-           text_of(drain, "start_at"), SHELL("skein order remove %s", id));
+    local_time_printf(stdout, "The drain of %s is scheduled for %s. To cancel it, run: %s\n", hosts,
+                      text_of(drain, "start_at"), SHELL("skein order remove %s", id));
 }
 
 /* The hosts can gain VMs until the start, so the work gets at least a day. */

@@ -1,6 +1,7 @@
 /* site_show.c - the forecast and the report of a site drain, as text and as an HTML page. */
 #include "agent/ctl/orders/site_drain.h"
 #include "agent/ctl/show/html.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
@@ -177,10 +178,10 @@ static json_t *summary(const json_t *doc)
     if (is_report(doc))
         add_report_sentences(doc, sentences);
     else if (waves > 0)
-        json_array_append_new(
-            sentences, json_sprintf("If the drain starts now, it ends in about %s, at %.16s UTC.",
-                                    MS_TEXT(time_at(doc, "ends_at") - time_at(doc, "at")),
-                                    text_or(doc, "ends_at", "?")));
+        json_array_append_new(sentences,
+                              json_sprintf("If the drain starts now, it ends in about %s, at %s.",
+                                           MS_TEXT(time_at(doc, "ends_at") - time_at(doc, "at")),
+                                           LOCAL_TIMESTAMP(time_at(doc, "ends_at"))));
     json_array_append_new(sentences, link_sentence(doc));
     JSON_EACH (mapping, json_object_get(doc, "mappings"))
         json_array_append_new(sentences, mapping_sentence(mapping, text_or(doc, "site", "?")));

@@ -7,6 +7,7 @@
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/policy/policy_values.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
@@ -24,11 +25,12 @@ void policy_print_automation(const json_t *policy)
         printf("\n%s: automation is suspended: %s; to resume it, run: %s\n", name, problem,
                SHELL("skein policy auto %s", name));
     else if (text_at(policy, "automation.order") != NULL)
-        printf("\n%s: automatic%s until %s, up to %lld migrations per hour, signed by %s\n", name,
-               json_path_is_true(policy, "automation.emergencies_only") ? " in emergencies" : "",
-               until != NULL ? until : "revoked",
-               (long long)number_at(policy, "automation.moves_per_hour"),
-               text_or(policy, "automation.person", "?"));
+        local_time_printf(
+            stdout, "\n%s: automatic%s until %s, up to %lld migrations per hour, signed by %s\n",
+            name, json_path_is_true(policy, "automation.emergencies_only") ? " in emergencies" : "",
+            until != NULL ? until : "revoked",
+            (long long)number_at(policy, "automation.moves_per_hour"),
+            text_or(policy, "automation.person", "?"));
     if (!json_is_true(json_object_get(policy, "shipped_differs")))
         return;
     printf("\n%s: the shipped version differs from the active version; to activate it, run: ",
@@ -191,8 +193,9 @@ static void print_level(const json_t *command, const json_t *orders)
         if (!json_path_is_true(o, "until_revoked") && number_at(o, "moves_per_hour") > 0 &&
             json_equal(json_object_get(o, "policy_digest"),
                        json_object_get(command, "policy_digest")))
-            printf("standing order %s also approves plans, within its own limits, until %s\n",
-                   text_or(o, "id", "?"), text_or(o, "expires_at", "?"));
+            local_time_printf(
+                stdout, "standing order %s also approves plans, within its own limits, until %s\n",
+                text_or(o, "id", "?"), text_or(o, "expires_at", "?"));
     }
 }
 

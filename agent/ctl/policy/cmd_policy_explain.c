@@ -6,6 +6,7 @@
 #include "agent/ctl/policy/cmd_policy.h"
 #include "agent/ctl/policy/explain_vm.h"
 #include "agent/ctl/policy/policy_prompt.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -136,7 +137,7 @@ static void print_where(const json_t *doc)
     const char *since = text_at(doc, "since"), *plan = text_at(doc, "plan.id");
     printf("%s is on %s", text_or(doc, "vm", "?"), text_or(doc, "host", "no known host"));
     if (since != NULL)
-        printf(" since %s", since);
+        local_time_printf(stdout, " since %s", since);
     if (plan != NULL)
         printf(", by plan %.12s: %s", plan, text_of(doc, "plan.reason"));
     printf("\n\n");

@@ -6,6 +6,7 @@
 #include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/policy/policy_spelling.h"
 #include "agent/ctl/policy/policy_values.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/settings.h"
@@ -81,9 +82,9 @@ static void print_shadow(const json_t *p)
     const json_t *run = json_object_get(p, "shadow_run");
     if (!json_is_object(json_object_get(p, "shadow")) || json_path_equals(p, "mode", "off"))
         return;
-    printf("\n%s, version %.12s in shadow since %s by %s", text_or(p, "name", "?"),
-           text_or(p, "shadow.digest", "?"), text_or(p, "shadow.since", "?"),
-           text_or(p, "shadow.person", "?"));
+    local_time_printf(stdout, "\n%s, version %.12s in shadow since %s by %s",
+                      text_or(p, "name", "?"), text_or(p, "shadow.digest", "?"),
+                      text_or(p, "shadow.since", "?"), text_or(p, "shadow.person", "?"));
     if (!json_is_object(run)) {
         printf(": not evaluated yet\n");
         return;
@@ -177,8 +178,10 @@ CLI_PLAIN_COMMAND(
     const json_t *list = json_object_get(doc, "policies");
     table_print_all(stdout, list_columns, ARRAY_SIZE(list_columns), list, false);
     if (text_at(doc, "paused.person") != NULL)
-        printf("\nall policies were paused by %s at %s; to end that, run: skein policy resume\n",
-               text_at(doc, "paused.person"), text_of(doc, "paused.since"));
+        local_time_printf(
+            stdout,
+            "\nall policies were paused by %s at %s; to end that, run: skein policy resume\n",
+            text_at(doc, "paused.person"), text_of(doc, "paused.since"));
     JSON_EACH (p, list)
         print_details(p);
     return 0;

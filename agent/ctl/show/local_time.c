@@ -54,3 +54,20 @@ char *local_time_convert(const char *text)
     }
     return buf_take(&result);
 }
+
+void local_time_vprintf(FILE *to, const char *fmt, va_list args)
+{
+    _cleanup_(freep) char *text = NULL;
+    int len = vasprintf(&text, fmt, args);
+    REQUIRE(len >= 0);
+    _cleanup_(freep) char *local = local_time_convert(text);
+    fputs(local, to);
+}
+
+void local_time_printf(FILE *to, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    local_time_vprintf(to, fmt, args);
+    va_end(args);
+}

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
+#include "agent/ctl/show/local_time.h"
 #include "proto/base/err.h"
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
@@ -57,5 +58,5 @@ void rounding_print(FILE *to, bool exact, const char *fmt, ...)
     va_end(args);
     REQUIRE(len >= 0);
     _cleanup_(freep) char *rounded = exact ? NULL : rounding_apply_to_text(text);
-    fputs(exact ? text : rounded, to);
+    local_time_printf(to, "%s", exact ? text : rounded);
 }
