@@ -113,14 +113,14 @@ static void print_outage(const struct wait_loop *loop, const struct err *err, st
     fflush(loop->notices);
 }
 
-/* A prompt wait takes at most a tenth of the agent's time, however large the work is. */
+/* A prompt wait takes about a fifth of the agent's time, however large the work is. */
 static msec choose_pause(const struct wait_loop *loop, int result, msec look_time)
 {
     if (loop->interval != 0)
         return loop->interval;
     if (!loop->is_prompt || result < 0)
         return WAIT_INTERVAL_MS;
-    return MIN(MAX(10 * look_time, (msec)WAIT_SHORT_INTERVAL_MS), (msec)WAIT_INTERVAL_MS);
+    return MIN(MAX(4 * look_time, (msec)WAIT_SHORT_INTERVAL_MS), (msec)WAIT_INTERVAL_MS);
 }
 
 static int repeat(struct wait_loop *loop, wait_look *look, struct err *err)
@@ -129,7 +129,7 @@ static int repeat(struct wait_loop *loop, wait_look *look, struct err *err)
     const unsigned retried = loop->retried != 0 ? loop->retried : WAIT_OUTAGE_CODES;
     const msec outage = loop->outage != 0 ? loop->outage : WAIT_OUTAGE_MS;
     const msec began = clock->now();
-    msec answered = began;
+    msec answered = began, previous_look = 0;
     struct err printed = {0};
     for (loop->looks = 0;; loop->looks++) {
         *err = (struct err){0};
@@ -155,7 +155,10 @@ static int repeat(struct wait_loop *loop, wait_look *look, struct err *err)
             answered = now;
             printed = (struct err){0};
         }
-        msec pause = choose_pause(loop, result, now - began - loop->elapsed);
+        /* One slow look, such as the one that approves a plan, does not indicate a busy agent. */
+        msec this_look = now - began - loop->elapsed;
+        msec pause = choose_pause(loop, result, MIN(this_look, previous_look));
+        previous_look = this_look;
         clock->sleep(loop->limit > 0 ? MIN(pause, began + loop->limit - now) : pause);
     }
 }
