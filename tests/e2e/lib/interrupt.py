@@ -58,7 +58,8 @@ def run(words: list[str], last: int) -> tuple[bool, int]:
         listener.listen()
         listener.settimeout(0.02)
         environment = {**os.environ, "SKEIN_SOCKET": f"{directory}/socket", "SKEIN_KEY": KEY}
-        with subprocess.Popen([SKEIN, *words], env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL) as command:
+        null = subprocess.DEVNULL
+        with subprocess.Popen([SKEIN, *words], env=environment, stdin=null, stdout=null) as command:
             requests = signatures = 0
             while command.poll() is None:
                 try:
@@ -113,18 +114,18 @@ def policy_is(mode: str, limit: int) -> list[bool]:
     return [policy["mode"] == mode, (policy["active"].get("params") or {}).get("limit") == limit]
 
 
-def interrupt_start(directory: str) -> None:
+def interrupt_start() -> None:
     vms = {vm["name"]: vm["uuid"] for vm in get("/v1/vms")["vms"]}
     moves = [{"uuid": vms[f"vm{i + 2}"], "to": f"hv{i}"} for i in (1, 2, 3)]
-    with open(f"{directory}/start", "w") as file:
-        json.dump({"type": "spread", "start": True, "moves": moves}, file)
+    command = json.dumps({"type": "spread", "start": True, "moves": moves})
 
     def planned() -> list[bool]:
         plans = [get(f"/v1/plans/{plan['id']}")["body"] for plan in get("/v1/plans")["plans"]]
         actions = [action for plan in plans for step in plan["steps"] for action in step["actions"]]
-        return [any(action["type"] == "start" and action["uuid"] == move["uuid"] for action in actions) for move in moves]
+        started = [action["uuid"] for action in actions if action["type"] == "start"]
+        return [move["uuid"] in started for move in moves]
 
-    interrupt(Change(["api", "POST", "/v1/migrations", f"{directory}/start"], planned))
+    interrupt(Change(["api", "POST", "/v1/migrations", command], planned))
 
 
 for each in [
@@ -138,5 +139,4 @@ for each in [
     Change(["policy", "manual", "--yes", "--param", "limit=75", "thermal_relief"], lambda: policy_is("manual", 75)),
 ]:
     interrupt(each)
-with tempfile.TemporaryDirectory() as folder:
-    interrupt_start(folder)
+interrupt_start()
