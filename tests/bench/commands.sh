@@ -9,7 +9,7 @@ usage: tests/bench/commands.sh [VMS]
 
 Runs three real agents on simulated hosts with VMS (30) VMs. Prints the mean CPU milliseconds of ten runs of each command,
 in the client and in the agents, without their policy workers. For a waiting command, prints the milliseconds from the end of its plan
-until it returns. Set SKEIN_BUILD to choose the build.
+until it returns. Then runs answers.sh. Set SKEIN_BUILD to choose the build.
 END
 }
 
@@ -82,3 +82,4 @@ measure_cpu why vm0
 measure_delay migrate --wait vm0 hv1
 measure_delay drain --wait hv3
 measure_delay restore --wait hv3
+"$repo/tests/bench/answers.sh" "$cluster/hosts/$(as admin status -o json | jq -r .planner.host)/agent.sock"

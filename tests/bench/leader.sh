@@ -6,13 +6,14 @@ shopt -s inherit_errexit
 help() {
     cat <<'END'
 usage: tests/bench/leader.sh [--hosts N] [--vms N] [--drain N] [--lose N] [--no-tags] [--timeout SECONDS] [--keep]
-                             [--election-timeout MS] [--voter-nice N] [--waiters N]
+                             [--election-timeout MS] [--voter-nice N] [--waiters N] [--answers]
 
 Runs three real voters and --hosts (1000) scripted hosts with --vms (50000) dissimilar simulated VMs.
 Tags and protects all VMs. Then drains a host with --drain (50) of the VMs under one approval, and at the
 same time powers off hosts with --lose (2000) of them, 100 on each. Finally lists the VMs, places one and
 makes a backup. Each phase may take --timeout (900) seconds. --keep leaves the cluster up until Ctrl-C.
 With --waiters (0), that many commands wait for the drain, beginning 20 seconds before its approval.
+--answers also runs answers.sh on the leader at the end, and does not count its turns.
 On a machine that cannot give each voter a core, give the voters priority with a negative --voter-nice,
 which needs root, or raise --election-timeout (500).
 Prints one JSON document, and exits with status 1 if the work did not finish or an election took place.
@@ -20,7 +21,7 @@ Set SKEIN_BUILD to choose the build, which must include the target bench_scripte
 END
 }
 
-hosts=1000 vms=50000 drain=50 lose=2000 tags=yes timeout=900 keep=no election_ms=500 voter_nice=0 waiters=0
+hosts=1000 vms=50000 drain=50 lose=2000 tags=yes timeout=900 keep=no election_ms=500 voter_nice=0 waiters=0 answers=no
 while [ $# -gt 0 ]; do
     case $1 in
     --hosts) hosts=$2 && shift 2 ;;
@@ -31,6 +32,7 @@ while [ $# -gt 0 ]; do
     --election-timeout) election_ms=$2 && shift 2 ;;
     --voter-nice) voter_nice=$2 && shift 2 ;;
     --waiters) waiters=$2 && shift 2 ;;
+    --answers) answers=yes && shift ;;
     --keep) keep=yes && shift ;;
     --timeout) timeout=$2 && shift 2 ;;
     -h | --help) help && exit 0 ;;
@@ -195,5 +197,6 @@ jq -n --slurpfile turns "$work/turns" \
       elections: $elections, election_timeout_ms: $election_ms,
       raft_snapshot: ($last_snapshot > $first_snapshot), restart_seconds: $restart_seconds,
       seconds: $seconds, longest_turn_ms: (\$turns | max * 1000 | round), voter_memory_mib: $(peak_memory_mib)}"
+[ "$answers" = no ] || "$repo/tests/bench/answers.sh" "$cluster/hosts/$(as admin status -o json | jq -r .planner.host)/agent.sock" >&2
 [ "$keep" = no ] || wait "$scripted"
 ((unfinished == 0 && elections == 0 && failed == 0))
