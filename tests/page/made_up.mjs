@@ -20,6 +20,8 @@ const ago = (hours) => new Date(Date.now() - hours * HOUR).toISOString()
 async function planOf({ vms, hosts }) {
   const actions = vms.slice(10, 13).map((vm, i) => ({ id: `s1-${i}`, type: 'migrate', vm: vm.name, uuid: vm.uuid, from: 'hv2', to: `hv${i === 0 ? 1 : Math.min(hosts.length, 30 * i)}`,
     ...(i === 2 && { carrier: 'OpenStack Nova' }), reason: 'hv2 is too hot', parameters: { downtime_ms: 300, tls: i !== 1, zstd_level: 3, parallel: 4 }, estimate: { ms: 9000, downtime_ms: 60, mib: 8192 } }))
+  actions[0].files = [{ path: '/images/a.qcow2', mib: 3072, deleted: true, unchanged_mib: 2048 }, { path: '/images/base.qcow2', mib: 1024, deleted: false }]
+  actions[1].files = [{ path: '/images/b.raw', mib: 1024, deleted: true, full_copy_reason: 'the destination has no copy' }]
   const body = { class: 'thermal', reason: 'hv2 at 82.6 °C (limit 75)', policy: { name: 'thermal_relief' }, steps: [{ actions }], refused: [], predicted: { makespan_ms: 18000 } }
   const own = hex(await digest('skein.plan/1', body))
   return { id: own.slice(0, 12), digest: own, body, state: 'ONGOING', made_at: ago(0.1), changed_at: ago(0), approvals: [{ person: 'anna', verdict: 'approve', at: ago(0) }],
@@ -175,6 +177,8 @@ await run({
     await shows(page, '.steps', 'carried out by OpenStack Nova')
     await shows(page, '.steps', 'Migration settings: zstd level 3, 4 connections.')
     await shows(page, '.steps .warning', 'Not encrypted')
+    await shows(page, '.steps .warning', 'Skein copies 4 GiB of disk data, then deletes /images/a.qcow2 on hv2. That host keeps a private copy for a later move. The destination already has about 2 GiB.')
+    await shows(page, '.steps .warning', 'Skein copies 1 GiB of disk data, then deletes /images/b.raw on hv2. All is sent, because the destination has no copy.')
     await looks(page, 'running plan')
     const plan = Object.values(answers).find((one) => one.digest)
     await approvesWithTicket(page, plan)
@@ -215,6 +219,11 @@ await run({
     await page.click('#charts >> text=Week')
     await shows(page, '#period', 'in steps of 30 min')
     await looks(page, 'charts of a host')
+    await page.click('#charts >> text=Zoom in')
+    await page.click('#charts >> text=Later')
+    await shows(page, '#charts button:disabled', 'Later')
+    say(true, 'the charts do not page into the future')
+    await page.click('#charts >> text=Week')
     await go(page, '#/history')
     await page.selectOption('[name=zone]', { index: 1 })
     await shows(page, 'main', /History of dc1.*Highest CPU temperature/)

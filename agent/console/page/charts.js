@@ -147,12 +147,13 @@ function migrationChart(counts, until, frame) {
 function controls(view, frame, end) {
   const { from, until } = zoomed ?? { from: frame.from, until: end }
   const quarter = (until - from) / 4
+  const ahead = zoomed ? Math.min(2, (Date.now() - until) / quarter) : 0 // the period never ends in the future
   /** @param {string} label @param {number} start @param {number} stop quarters by which the two ends move */
-  const move = (label, start, stop) => h('button', { type: 'button', disabled: stop > 0 && !zoomed, click: () => frame.zoom(from + start * quarter, until + stop * quarter) }, label)
+  const move = (label, start, stop, disabled = false) => h('button', { type: 'button', disabled, click: () => frame.zoom(from + start * quarter, until + stop * quarter) }, label)
   return h('div', { class: 'toolbar ranges' },
     h('span', { class: 'switch', role: 'group', 'aria-label': 'Time range' }, Object.entries(RANGES).map(([label, length]) =>
       h('button', { type: 'button', 'aria-pressed': String(!zoomed && length === hours), click: () => { selectRange(length); view.redraw() } }, label))),
-    h('span', { class: 'switch', role: 'group', 'aria-label': 'Zoom' }, move('Earlier', -2, -2), move('Zoom in', 1, -1), move('Later', 2, 2)),
+    h('span', { class: 'switch', role: 'group', 'aria-label': 'Zoom' }, move('Earlier', -2, -2), move('Zoom in', 1, -1), move('Later', ahead, ahead, ahead * quarter < frame.step)),
     h('span', { class: 'small', id: 'period' }, `${moment(from)} to ${moment(until)}, in steps of ${duration(frame.step)}. Drag across a chart to zoom.`))
 }
 
