@@ -230,7 +230,7 @@ function P.score(c, vm, host)
     local beside = n and n.celsius > n.limit - c.params.hot_neighbour
     local poor = is_critical(vm.host) and discomfort(c, vm, host)
     local rank = poor and 0 or beside and 35 or 70
-    return rank + cool, "%.0f °C after the move%s", after, beside and ", beside a hot neighbour" or ""
+    return rank + cool, "%s at %.0f °C after the move%s", host.name, after, beside and ", beside a hot neighbour" or ""
 end
 
 return P

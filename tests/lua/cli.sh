@@ -271,7 +271,7 @@ says 0 "hook     trigger    called 1 time" policy eval --snapshot "$hot" --polic
 says 0 '"actions":1' policy eval --snapshot "$hot" "$thermal" -o json
 says 2 "one policy" policy eval --snapshot "$hot" a.lua b.lua
 says 2 "two policies" policy diff --snapshot "$hot" "$thermal"
-says 0 "hv2  thermal_relief 85.7   57 °C after the move" policy explain --snapshot "$hot" "$thermal" web1 hv2
+says 0 "hv2  thermal_relief 85.7   hv2 at 57 °C after the move" policy explain --snapshot "$hot" "$thermal" web1 hv2
 says 0 "thermal_relief -           other VMs move: hv1 at 80.0 °C (limit 75.0)" policy explain --snapshot "$hot" "$thermal" web1
 says 0 "thermal_relief hv3" policy explain --snapshot "$hot" "$thermal" web2
 says 0 "thermal_relief hv3" policy explain --snapshot "$hot" thermal_relief web2

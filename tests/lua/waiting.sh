@@ -15,7 +15,7 @@ is fresh "$moves" "web1>hv3"
 
 waiting same thermal_relief "[{vm: \"$web1\", to: \"hv2\"}]"
 is same "$moves" "web1>hv2"
-is same '.body.steps[0].actions[0].reason' "relieve: 57 °C after the move"
+is same '.body.steps[0].actions[0].reason' "relieve: hv2 at 57 °C after the move"
 waiting other thermal_relief "[{vm: \"$db1\", to: \"hv2\"}]"
 is other "$moves" "web1>hv3" # db1 alone would not be enough
 waiting whose balance "[{vm: \"$web1\", to: \"hv2\"}]"
