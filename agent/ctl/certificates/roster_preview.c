@@ -11,7 +11,6 @@
 #include "tls/pki/handles.h"
 #include "tls/signed/succession.h"
 
-#define NAMES_SHOWN 10
 #define ROOTS_MAX (64 << 10)
 #define ANY_SIGNER (ROLE_OPERATOR | ROLE_APPROVER | ROLE_ADMIN)
 #define HIGH_AVAILABILITY "high-availability"
@@ -239,21 +238,9 @@ static const json_t *find_item(const struct affected *affected, const char *kind
 
 /* ---- the preview ---- */
 
-/* Returns the names of the items, shortened; to be freed. */
-static char *list_names(const json_t *items)
-{
-    struct buf names = {0};
-    JSON_EACH_AT (i, item, items)
-        if (i < NAMES_SHOWN)
-            buf_addf(&names, "%s%s", i > 0 ? ", " : "", text_of(item, "name"));
-    if (json_array_size(items) > NAMES_SHOWN)
-        buf_addf(&names, " and %zu more", json_array_size(items) - NAMES_SHOWN);
-    return buf_take(&names);
-}
-
 static void warn(const struct kind *kind, const char *user, const json_t *items)
 {
-    _cleanup_(freep) char *names = list_names(items);
+    _cleanup_(freep) char *names = text_join_names(items, "name", TEXT_NAMES_SHOWN);
     bool is_certain = true;
     JSON_EACH (item, items)
         is_certain = is_certain && json_path_is_true(item, "certain");
@@ -270,7 +257,7 @@ static void warn(const struct kind *kind, const char *user, const json_t *items)
 
 static void announce(FILE *to, const struct kind *kind, const char *user, const json_t *items)
 {
-    _cleanup_(freep) char *names = list_names(items);
+    _cleanup_(freep) char *names = text_join_names(items, "name", TEXT_NAMES_SHOWN);
     if (kind->what == NULL)
         fprintf(to, "you take over high availability, which %s enabled\n", user);
     else

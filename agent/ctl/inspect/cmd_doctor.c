@@ -6,7 +6,7 @@
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/inspect/doctor_planner.h"
-#include "agent/ctl/plan/cmd_plan_offline.h"
+#include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/common_cpu.h"
@@ -101,7 +101,7 @@ static void print_findings(const json_t *answer, const char *none)
     if (json_array_size(findings) == 0)
         puts(none);
     table_print_all(stdout, columns, ARRAY_SIZE(columns), findings, false);
-    plan_print_cautions(stdout, answer, "");
+    plan_print_cautions(stdout, answer);
     print_wake_card(json_at(answer, "wake_card"));
     if (json_at(answer, "common_cpu") != NULL) {
         _cleanup_(freep) char *advice =

@@ -116,17 +116,17 @@ static void print_head(FILE *to, const json_t *status)
 
 static void print_roll(FILE *to, const json_t *roll)
 {
-    size_t n = json_array_size(json_object_get(roll, "hosts")), through = 0;
+    size_t n = json_array_size(json_object_get(roll, "hosts")), updated = 0;
     _cleanup_(buf_done) struct buf turn = {0};
     JSON_EACH (host, json_object_get(roll, "hosts")) {
         const char *stage = text_of(host, "stage");
-        through += strcmp(stage, "done") == 0 || strcmp(stage, "skipped") == 0;
+        updated += strcmp(stage, "done") == 0 && !json_path_is_true(host, "failed");
         if (turn.len == 0 && (strcmp(stage, "draining") == 0 || strcmp(stage, "working") == 0))
             buf_addf(&turn, ", %s is %s", text_or(host, "host", "?"), stage);
     }
     if (n > 0)
-        fprintf(to, "roll     %s: %zu of %zu hosts finished%s;  try: skein roll show\n",
-                text_or(roll, "state", "?"), through, n, or_empty(turn.data));
+        fprintf(to, "roll     %s: %zu of %zu hosts updated%s;  try: skein roll show\n",
+                text_or(roll, "state", "?"), updated, n, or_empty(turn.data));
 }
 
 static void print_link(FILE *to, const json_t *link)

@@ -74,7 +74,8 @@ static int watch_hosts(struct wait_loop *loop, struct err *err)
     size_t n = json_array_size(pending);
     if (n == 0)
         return WAIT_DONE;
-    _cleanup_(freep) char *names = text_join_first_names(pending);
+    _cleanup_(freep) char *names = text_join_names(pending, NULL, TEXT_NAMES_SHOWN);
+    text_tidy(names);
     wait_pending(err, "hosts that are not up (%zu): %s", n, names);
     if (n != w->n_printed)
         fprintf(stderr, "%s\n", err->msg);

@@ -16,7 +16,6 @@
 #include "proto/json_write.h"
 
 #define SHORTFALL_LINES 10
-#define NAMED_HOSTS 10
 #define PENDING_MS 5000 /* for the leader's check of newly protected VMs */
 #define PENDING_INTERVAL_MS 200
 
@@ -29,14 +28,6 @@ int ha_fetch(const struct cli *cli, const char *host, json_t **ret, struct err *
                              or_empty(host));
 }
 
-static void print_names(const json_t *list)
-{
-    for (size_t i = 0; i < MIN(json_array_size(list), (size_t)NAMED_HOSTS); i++)
-        printf("%s%s", i > 0 ? ", " : "", json_string_value(json_array_get(list, i)));
-    if (json_array_size(list) > NAMED_HOSTS)
-        printf(" and %zu more", json_array_size(list) - NAMED_HOSTS);
-}
-
 static void print_consent(const json_t *ha)
 {
     const json_t *tags = json_at(ha, "consent.tags");
@@ -44,11 +35,10 @@ static void print_consent(const json_t *ha)
         puts("High availability is disabled. To enable it, run: skein ha enable");
         return;
     }
-    printf("High availability is enabled for %s",
-           json_array_size(tags) > 0 ? "VMs tagged " : "all VMs");
-    print_names(tags);
-    printf(" (by %s at %s).\n", text_or(ha, "consent.person", "?"),
-           LOCAL_TIMESTAMP(time_at(ha, "consent.at")));
+    _cleanup_(freep) char *names = text_join_names(tags, NULL, TEXT_NAMES_SHOWN);
+    printf("High availability is enabled for %s%s (by %s at %s).\n",
+           json_array_size(tags) > 0 ? "VMs tagged " : "all VMs", names,
+           text_or(ha, "consent.person", "?"), LOCAL_TIMESTAMP(time_at(ha, "consent.at")));
     _cleanup_(freep) char *options = ha_options_text(json_at(ha, "consent"));
     printf("Options: %s\n", options);
     if (text_at(ha, "consent.problem") == NULL)
@@ -61,11 +51,9 @@ static void print_consent(const json_t *ha)
 /* Prints the label and the hosts on one line, or nothing if the list is empty. */
 static void print_hosts_line(const char *label, const json_t *hosts)
 {
-    if (json_array_size(hosts) == 0)
-        return;
-    fputs(label, stdout);
-    print_names(hosts);
-    puts("");
+    _cleanup_(freep) char *names = text_join_names(hosts, NULL, TEXT_NAMES_SHOWN);
+    if (json_array_size(hosts) > 0)
+        printf("%s%s\n", label, names);
 }
 
 static void print_cluster(const json_t *ha)
@@ -217,23 +205,19 @@ static void add_vm(struct table *t, const json_t *vm, json_t *notes)
     table_set(t, 4, detail.len > 0 ? detail.data : "");
 }
 
-static void print_vms(const json_t *list, const char *host)
+static void print_vms(json_t *list, const char *host)
 {
     static const struct table_column columns[] = {{.name = "VM"},
                                                   {.name = "HOST"},
                                                   {.name = "STATE"},
                                                   {.name = "PROTECTED"},
                                                   {.name = "DETAILS", .wrap = true}};
-    size_t n = json_array_size(list);
-    _cleanup_(freep) const json_t **vms = xcalloc(n + 1, sizeof(json_t *));
     _cleanup_json_ json_t *notes = json_object();
-    for (size_t i = 0; i < n; i++)
-        vms[i] = json_array_get(list, i);
-    qsort(vms, n, sizeof(json_t *), by_name);
+    table_sort_rows(list, by_name);
     struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    for (size_t i = 0; i < n; i++)
-        add_vm(t, vms[i], notes);
-    if (n == 0)
+    JSON_EACH (vm, list)
+        add_vm(t, vm, notes);
+    if (json_array_size(list) == 0)
         printf("The inventory has no VMs%s%s.", host != NULL ? " of " : "", or_empty(host));
     puts("");
     table_print(t, stdout);

@@ -11,8 +11,8 @@
 #include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/vm_connections.h"
 #include "agent/ctl/common/vm_find.h"
-#include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/plan/placement.h"
+#include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/reservations.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/plan/wait.h"
@@ -176,7 +176,7 @@ static void warn_of_side_effects(const struct cli *cli, const char *plan)
 {
     _cleanup_json_ json_t *doc = NULL;
     if (plan != NULL && cli_http_get_json(cli, &doc, &(struct err){0}, "/v1/plans/%s", plan) == 0)
-        plan_print_cautions(stderr, json_object_get(doc, "body"), "");
+        plan_print_cautions(stderr, json_object_get(doc, "body"));
 }
 
 /* A shut-off VM migrates offline, unless the user has asked for something else. */

@@ -58,16 +58,12 @@ static int list_tags(const struct cli *cli, struct tag_catalog *catalog, const c
         return -(int)err->code;
     JSON_EACH (subject, subjects)
         json_object_set_new(ids, text_of(subject, "id"), json_true());
-    _cleanup_(freep) json_t **sorted = xcalloc(json_object_size(rows) + 1, sizeof(json_t *));
-    size_t n = 0;
     JSON_EACH_MEMBER (setting, row, rows) {
         if (is_of_kind(row, kind) &&
             (json_array_size(subjects) == 0 || json_object_get(ids, text_of(row, "id")) != NULL))
-            sorted[n++] = row;
+            json_array_append(list, row);
     }
-    qsort(sorted, n, sizeof(json_t *), compare_rows);
-    for (size_t i = 0; i < n; i++)
-        json_array_append(list, sorted[i]);
+    table_sort_rows(list, compare_rows);
     if (cli->format == CLI_JSON) {
         _cleanup_json_ json_t *doc = json_pack("{s:O, s:O*}", "tags", list, "changed", changed);
         cli_print_json(doc);
@@ -76,7 +72,7 @@ static int list_tags(const struct cli *cli, struct tag_catalog *catalog, const c
         table_print_all(stdout, columns, ARRAY_SIZE(columns), list, false);
         if (json_is_false(changed))
             puts("The tags are unchanged.");
-        if (n == 0)
+        if (json_array_size(list) == 0)
             puts("no tags; to set one, run skein vm tag or skein host tag with NAME KEY=VALUE");
     }
     return 0;

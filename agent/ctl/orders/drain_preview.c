@@ -4,7 +4,6 @@
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/plan/action_settings.h"
-#include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
@@ -142,8 +141,8 @@ void drain_print_preview(FILE *to, const json_t *raw, bool with_moves, bool wide
     print_moving(to, preview);
     if (with_moves)
         table_print_all(to, columns, ARRAY_SIZE(columns), moves, wide);
-    plan_print_cautions(to, preview, "");
-    plan_print_note_if_search_cut_short(to, preview, "");
+    plan_print_cautions(to, preview);
+    plan_print_note_if_search_cut_short(to, preview);
     plan_print_transfer_notes(to, preview, wide);
     print_sum(to, preview);
     JSON_EACH (one, blocked)

@@ -2,7 +2,7 @@
 
 #include "agent/ctl/common/progress_watch.h"
 #include "agent/ctl/orders/roll.h"
-#include "agent/ctl/plan/cmd_plan_offline.h"
+#include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
@@ -44,7 +44,7 @@ void roll_print_forecast(FILE *to, const json_t *forecast)
         print_waves(to, forecast);
     else
         fputs("No host can be updated now.\n", to);
-    plan_print_cautions(to, forecast, "");
+    plan_print_cautions(to, forecast);
     JSON_EACH (one, json_object_get(forecast, "stopped")) {
         bool is_saved = json_path_equals(one, "fallback", "suspend");
         bool restarts = json_path_equals(one, "fallback", "restart");

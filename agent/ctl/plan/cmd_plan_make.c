@@ -4,7 +4,9 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
+#include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/whatif.h"
+#include "agent/ctl/show/text.h"
 #include "planner/core/plan/plan_doc.h"
 #include "planner/core/planner.h"
 #include "planner/worker/plan/planning.h"
@@ -62,7 +64,6 @@ static void add_field(json_t *doc, const char *name, json_t *value)
 static int show_result(const struct worker_result *r, bool json, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    _cleanup_(plan_doc_freep) struct plan_doc *plan = NULL;
     int rc = plan_doc_new(r->body, &doc, err);
     if (rc < 0)
         return rc;
@@ -72,9 +73,8 @@ static int show_result(const struct worker_result *r, bool json, struct err *err
     print_lines("policy", r->log);
     if (json)
         return print_canonical_json(doc, err);
-    if ((rc = plan_doc_from_json(doc, &plan, err)) < 0)
-        return rc;
-    plan_print(stdout, plan);
+    text_tidy_json(&doc);
+    plan_view(stdout, doc, false);
     print_n_plus(r->body);
     print_lines("warning", r->warnings);
     print_health(r->health);

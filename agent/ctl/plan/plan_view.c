@@ -1,7 +1,6 @@
 #include "agent/ctl/plan/plan_view.h"
 
 #include "agent/ctl/plan/action_settings.h"
-#include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/plan/later_plans.h"
 #include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/rounding.h"
@@ -13,7 +12,8 @@
 
 /* ---- one action ---- */
 
-char *plan_asks_of(const json_t *body, const char *action)
+/* Returns "" if the policy requires none. */
+static char *describe_required_approval(const json_t *body, const char *action)
 {
     struct buf b = {0};
     JSON_EACH (one, json_object_get(body, "approvals_required")) {
@@ -25,7 +25,8 @@ char *plan_asks_of(const json_t *body, const char *action)
     return buf_take(&b);
 }
 
-char *plan_describe_file_transfers(const json_t *action)
+/* Describes the data that an action copies and deletes, or returns "". */
+static char *describe_file_transfers(const json_t *action)
 {
     const json_t *files = json_object_get(action, "files");
     int64_t mib = 0, unchanged_mib = 0;
@@ -208,7 +209,7 @@ static bool was_previewed(const struct view *v, const json_t *action)
 
 static void add_previewed_action(struct table *t, const json_t *action)
 {
-    _cleanup_(freep) char *files = plan_describe_file_transfers(action);
+    _cleanup_(freep) char *files = describe_file_transfers(action);
     _cleanup_(freep) char *vm = xasprintf("  %s", text_or(action, "vm", "?"));
     if (files[0] == '\0')
         return;
@@ -228,7 +229,8 @@ static void add_action(struct table *t, const struct view *v, const json_t *acti
     _cleanup_(freep) char *way = text_route(text_or(action, "from", "?"), text_to(action, "?"));
     const char *why = text_of(action, "reason");
     bool plain = json_is_false(json_at(action, "parameters.tls"));
-    _cleanup_(freep) char *asks = plan_asks_of(json_object_get(doc, "body"), text_of(action, "id"));
+    _cleanup_(freep) char *asks =
+        describe_required_approval(json_object_get(doc, "body"), text_of(action, "id"));
     _cleanup_(freep) char *losses = json_join(json_at(action, "parameters.accept_loss"), ", ");
     _cleanup_(buf_done) struct buf reason = {0};
     if (losses[0] != '\0')
@@ -244,7 +246,7 @@ static void add_action(struct table *t, const struct view *v, const json_t *acti
     set_predictions(t, action);
     table_set(t, MOVE_STATE, plan_action_text(doc, action, state));
     table_set(t, MOVE_REASON, reason.data);
-    add_detail(t, plan_describe_file_transfers(action));
+    add_detail(t, describe_file_transfers(action));
     if (v->wide)
         add_detail(t, plan_describe_transfer("", json_at(action, "parameters")));
     add_detail(t, v->wide ? action_settings_list_all(action) : action_settings_describe(action));
@@ -507,9 +509,9 @@ static void view_plan(const struct view *v)
     if (has_totals)
         view_sum(to, doc);
     plan_print_transfer_notes(to, json_at(body, "predicted"), v->wide);
-    plan_print_cautions(to, body, "");
-    plan_print_rules(to, body, "");
-    plan_print_note_if_search_cut_short(to, body, "");
+    plan_print_cautions(to, body);
+    plan_print_rules(to, body);
+    plan_print_note_if_search_cut_short(to, body);
     view_approvals(v);
     view_warnings(to, doc);
     plan_print_later_plans(to, doc);
@@ -517,8 +519,9 @@ static void view_plan(const struct view *v)
         fprintf(to, "digest %s\n", text_or(doc, "digest", "?"));
     if (has_totals && !v->for_requester)
         view_hosts(to, doc, v->wide);
-    size_t refused = view_some_refusals(to, doc, NULL, v->wide ? SIZE_MAX : REFUSALS_SHOWN);
-    if (!v->wide && refused > REFUSALS_SHOWN)
+    bool lists_all = v->wide || text_at(doc, "state") == NULL; /* no agent can explain a draft */
+    size_t refused = view_some_refusals(to, doc, NULL, lists_all ? SIZE_MAX : REFUSALS_SHOWN);
+    if (!lists_all && refused > REFUSALS_SHOWN)
         fprintf(to, "  and %zu more; try: %s\n", refused - REFUSALS_SHOWN,
                 SHELL("skein plan explain %s", text_of(doc, "id")));
 }

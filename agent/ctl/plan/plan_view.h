@@ -26,10 +26,6 @@ void plan_view_refusals(FILE *to, const json_t *doc, const char *vm);
 /* The code of an action's result; NULL: none, or it says no more than the state. */
 const char *plan_failure_code(const json_t *result);
 
-/* Describes whose approval the policy requires for the action, or "". The caller frees it. */
-char *plan_asks_of(const json_t *body, const char *action);
-/* Describes the data that an action copies and deletes, or returns "". The caller frees it. */
-char *plan_describe_file_transfers(const json_t *action);
 /* Returns the remark, followed by how a migration sends memory. For a move in a report, the text
  * also names an exceeded downtime limit. The caller frees the text. */
 char *plan_describe_transfer(const char *remark, const json_t *parameters);
@@ -53,5 +49,14 @@ void plan_follower_free(struct plan_follower *f);
  * last document, or NULL. */
 int plan_follow(const struct cli *cli, const char *id, FILE *to, msec limit, json_t **ret,
                 struct err *err);
+
+/* One line for each rule that the plan breaks or repairs. */
+void plan_print_rules(FILE *to, const json_t *body);
+/* Prints what the guests will notice. body can also be a preview. */
+void plan_print_cautions(FILE *to, const json_t *body);
+/* Prints a note if a limit ended the search early. body may also be the preview of a drain. */
+void plan_print_note_if_search_cut_short(FILE *to, const json_t *body);
+/* Prints the notes of a forecast. Only wide includes the routine note about the speed. */
+void plan_print_transfer_notes(FILE *to, const json_t *forecast, bool wide);
 
 #endif

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent/ctl/plan/plan_view.h"
+#include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/sorted.h"
 #include "proto/canon.h"
@@ -91,17 +92,6 @@ static void add_move(struct totals *m, const json_t *move)
 
 /* ---- lists ---- */
 
-static void sort(json_t *list, int (*compare)(const void *a, const void *b))
-{
-    size_t n = json_array_size(list);
-    _cleanup_(freep) json_t **items = xcalloc(n + 1, sizeof *items);
-    for (size_t i = 0; i < n; i++)
-        items[i] = json_incref(json_array_get(list, i));
-    qsort(items, n, sizeof *items, compare);
-    for (size_t i = 0; i < n; i++)
-        json_array_set_new(list, i, items[i]);
-}
-
 static int by_key(const json_t *a, const json_t *b, const char *key)
 {
     return strcmp(text_of(a, key), text_of(b, key));
@@ -149,7 +139,7 @@ static json_t *actions_of(const json_t *reports)
             json_array_append_new(list, action);
         }
     }
-    sort(list, oldest_first);
+    table_sort_rows(list, oldest_first);
     return list;
 }
 
@@ -177,7 +167,7 @@ static json_t *reasons_of(const json_t *actions)
         if (json_path_equals(a, "state", "SUCCEEDED"))
             json_count_up(reason, "succeeded");
     }
-    sort(list, most_first);
+    table_sort_rows(list, most_first);
     return list;
 }
 
@@ -191,7 +181,7 @@ static json_t *causes_of(const json_t *actions)
         json_count_up(cause, "moves");
         json_object_set(cause, "last", a);
     }
-    sort(list, most_first);
+    table_sort_rows(list, most_first);
     return list;
 }
 

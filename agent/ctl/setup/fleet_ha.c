@@ -10,19 +10,12 @@
 
 #define COMMAND "skein ha enable"
 #define VOTERS_NEEDED 3
-#define NAMED_VMS 10
 
 static void print_vms(const char *title, const json_t *names)
 {
-    if (json_array_size(names) == 0)
-        return;
-    printf("  %s:", title);
-    JSON_EACH_AT (i, name, names)
-        if (i < NAMED_VMS)
-            printf("%s %s", i > 0 ? "," : "", json_string_value(name));
-    if (json_array_size(names) > NAMED_VMS)
-        printf(" and %zu more", json_array_size(names) - NAMED_VMS);
-    putchar('\n');
+    _cleanup_(freep) char *text = text_join_names(names, NULL, TEXT_NAMES_SHOWN);
+    if (json_array_size(names) > 0)
+        printf("  %s: %s\n", title, text);
 }
 
 static void print_offer(const json_t *ha)

@@ -228,3 +228,14 @@ void table_print_all(FILE *to, const struct table_column *columns, size_t n, con
         table_add_row(t, row);
     table_print(t, to);
 }
+
+void table_sort_rows(json_t *list, int (*compare)(const void *a, const void *b))
+{
+    size_t n = json_array_size(list);
+    _cleanup_(freep) json_t **items = xcalloc(n + 1, sizeof(json_t *));
+    for (size_t i = 0; i < n; i++)
+        items[i] = json_incref(json_array_get(list, i));
+    qsort(items, n, sizeof(json_t *), compare);
+    for (size_t i = 0; i < n; i++)
+        json_array_set_new(list, i, items[i]);
+}

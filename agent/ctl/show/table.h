@@ -66,4 +66,7 @@ void table_set_state(struct table *t, size_t column, const char *state);
 /* Prints (nothing when there is no line) and frees. */
 void table_print(struct table *t, FILE *to);
 
+/* compare gets pointers to the json_t pointers, as from qsort(). */
+void table_sort_rows(json_t *list, int (*compare)(const void *a, const void *b));
+
 #endif

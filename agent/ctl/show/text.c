@@ -129,18 +129,16 @@ size_t text_width(const char *text)
     return n;
 }
 
-char *text_join_first_names(const json_t *names)
+char *text_join_names(const json_t *list, const char *key, size_t limit)
 {
-    enum { NAMES_SHOWN = 10 };
-
-    _cleanup_json_ json_t *shown = json_array();
-    for (size_t i = 0; i < MIN(json_array_size(names), (size_t)NAMES_SHOWN); i++)
-        json_array_append(shown, json_array_get(names, i));
-    if (json_array_size(names) > NAMES_SHOWN)
-        json_array_append_new(shown, json_string("..."));
-    char *text = json_join(shown, ", ");
-    text_tidy(text);
-    return text;
+    struct buf text = {0};
+    JSON_EACH_AT (i, item, list)
+        if (i < limit)
+            buf_addf(&text, "%s%s", i > 0 ? ", " : "",
+                     key != NULL ? text_of(item, key) : or_empty(json_string_value(item)));
+    if (json_array_size(list) > limit)
+        buf_addf(&text, " and %zu more", json_array_size(list) - limit);
+    return buf_take(&text);
 }
 
 void text_break(char *text, size_t room)

@@ -39,8 +39,9 @@ json_t *text_sanitize_json_copy(const json_t *doc);
 /* ---- lines ---- */
 
 size_t text_width(const char *text); /* in characters; 0 for NULL */
-/* Joins the first ten names, followed by "..." if there are more. The caller frees the text. */
-char *text_join_first_names(const json_t *names);
+#define TEXT_NAMES_SHOWN 10
+/* Returns "a, b and 3 more", which the caller frees. With a key, the list has objects. */
+char *text_join_names(const json_t *list, const char *key, size_t limit);
 /* Blanks become ends of lines, so that no line has more characters if its words have not. */
 void text_break(char *text, size_t room);
 
