@@ -1,6 +1,7 @@
 #include "agent/ctl/survey/survey_storage.h"
 
 #include "agent/ctl/common/storage_needs.h"
+#include "planner/core/model/kept_copies.h"
 #include "planner/core/plan/predict.h"
 #include "proto/canon.h"
 
@@ -88,8 +89,26 @@ static int64_t copy_ms(const struct model *m, int vm)
     return estimate.ms;
 }
 
+/* Returns a shallow copy of the VMs. No agent has judged their disks, so they are taken to move by
+ * difference, which is the default, and reads the disks again after a first pass. */
+static struct model_vm *assume_moves_by_difference(const struct model *m)
+{
+    struct model_vm *vms = xcalloc((size_t)m->n_vms + 1, sizeof *vms);
+    for (int v = 0; v < m->n_vms; v++) {
+        vms[v] = m->vms[v];
+        if (vms[v].local_disk_mib <= 0 || kept_copies_are_made(&vms[v]))
+            continue;
+        vms[v].n_files = 0;
+        vms[v].by_difference = TRI_YES;
+    }
+    return vms;
+}
+
 json_t *survey_summarize_storage_setting_needs(const struct model *given, const json_t *advice)
 {
+    _cleanup_(freep) struct model_vm *vms = assume_moves_by_difference(given);
+    struct model installed = *given;
+    installed.vms = vms;
     _cleanup_json_ json_t *stuck = stuck_set(advice);
     json_int_t copies = 0, unlocked = 0, mib = 0, ms = 0;
     for (int v = 0; v < given->n_vms; v++) {
@@ -103,7 +122,7 @@ json_t *survey_summarize_storage_setting_needs(const struct model *given, const 
         if (needs_copy(given, vm)) {
             copies++;
             mib = sat_add(mib, MAX(vm->local_disk_mib, (int64_t)0));
-            ms = sat_add(ms, copy_ms(given, v));
+            ms = sat_add(ms, copy_ms(&installed, v));
         }
     }
     const struct storage_needs missing = missing_settings(given);
