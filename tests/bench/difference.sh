@@ -6,6 +6,7 @@
 #
 # first: the destination has no copy. back: 2 % of the blocks have changed. cold: the same with a cold page cache at 1 Gbit/s.
 # changed: all blocks differ. Skein's time lasts from the approval until the plan has ended.
+# To compare the memory for two sizes quickly, use a fast link: STEPS="first back" difference.sh 10240 10000
 # shellcheck disable=SC2046,SC2016 # `as` prints several words; the hosts' shells expand their scripts
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
@@ -26,7 +27,8 @@ set_links() { for host in hv1 hv2; do lab link $host "$1mbit"; done; }
 link_mib() { on $here 'cat /proc/net/dev' | awk 'NR > 2 && $1 != "lo:" { sum += $2 + $10 } END { print int(sum / 1048576) }'; }
 daemons() { on "$1" 'for pid in $(pgrep "^(skein-hostd|libvirtd)"); do cat /proc/$pid/'"$2; done"; }
 written_mib() { daemons $there io | awk '/^wchar/ { sum += $2 } END { print int(sum / 1048576) }'; }
-peak_mib() { daemons "$1" status | awk '/^VmHWM/ { sum += $2 } END { print int(sum / 1024) }'; }
+peak_mib() { on "$1" 'for pid in $(pgrep "^'"$2"'"); do cat /proc/$pid/status; done' | awk '/^VmHWM/ { sum += $2 } END { print int(sum / 1024) }'; }
+peaks() { echo "skein-agent $(peak_mib "$1" skein-agent), skein-hostd $(peak_mib "$1" skein-hostd), libvirtd $(peak_mib "$1" libvirtd)"; }
 cpu_ms() { { daemons hv1 stat && daemons hv2 stat; } | awk -v tick="$(getconf CLK_TCK)" '{ sum += $14 + $15 } END { print int(sum * 1000 / tick) }'; }
 swap_hosts() { read -r here there <<<"$there $here"; }
 drop_cache() { on "$1" 'for file in db $(compgen -G ".skein-copies/*.kept" || :); do [ ! -e $file ] || { sync $file; dd if=$file iflag=nocache count=0 status=none; }; done'; }
@@ -46,7 +48,8 @@ move() { # NAME: sets took_ms, sent_mib and wrote_mib
     approve --wait=7200 >/dev/null
     took_ms=$(($(now_ms) - began)) sent_mib=$(($(link_mib) - link)) wrote_mib=$(($(written_mib) - written))
     echo "$1: $took_ms ms${virsh_ms:+, $((took_ms * 1000 / virsh_ms)) per mille of virsh}, $sent_mib MiB on the link, $wrote_mib MiB written," \
-        "CPU $(($(cpu_ms) - cpu)) ms, pause $(moved_mib downtime_ms) ms, peak memory $(peak_mib $here) and $(peak_mib $there) MiB"
+        "CPU $(($(cpu_ms) - cpu)) ms, pause $(moved_mib downtime_ms) ms"
+    echo "  peak memory in MiB on the source: $(peaks $here); on the destination: $(peaks $there)"
     swap_hosts
 }
 check_ratio() { [ -z "$virsh_ms" ] || check "$1" test $((took_ms * 100)) -le $((virsh_ms * $2)); }
