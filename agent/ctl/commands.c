@@ -206,7 +206,7 @@ static const struct command commands[] = {
     {"cooling", "Show the cooling zones, and whether their VMs could leave", cmd_cooling},
     {"sensors", "Show this machine's temperature and power sensors", cmd_sensors},
     {"leftovers", "List or release files that migrations have left on hosts", cmd_leftovers},
-    {"copies", "List or delete the disk copies that hosts keep for faster moves", cmd_copies},
+    {"copies", "List, prepare or delete the disk copies that speed up moves", cmd_copies},
     {"support-bundle", "Collect logs and diagnostics for the cluster or a plan",
      cmd_support_bundle},
     {"recover", "Replace the voters after a permanent loss of quorum", cmd_recover},

@@ -6,7 +6,7 @@
 #include "proto/codec.h"
 
 static const struct binding grant_binding[] = {
-    {BIND(grant, type), .n_values = PLAN_WAKE + 1},
+    {BIND(grant, type), .n_values = PLAN_PREPARE_COPY + 1},
     {BIND(grant, is_source)},
     {BIND(grant, defines)},
     {BIND(grant, permit)},

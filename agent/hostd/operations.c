@@ -4,6 +4,8 @@
 #include "agent/hostd/hostd.h"
 
 #define ACTION(name) (1u << PLAN_##name)
+/* The mode in the signed plan decides whether the job moves the VM or only prepares a copy. */
+#define SENDING (ACTION(MIGRATE) | ACTION(PREPARE_COPY))
 
 static const struct operation operations[] = {
     /* Queries. */
@@ -22,20 +24,19 @@ static const struct operation operations[] = {
     [HOSTD_OP(TELL)] = {EVIDENCE_NONE, .kind = HV_TELL, .build = guard_build_tell},
 
     /* Migrations. One without TLS also requires an admin's exception for the VM. */
-    [HOSTD_OP(ADMIT)] = {EVIDENCE_ACTION, .kind = HV_ADMIT, .actions = ACTION(MIGRATE),
+    [HOSTD_OP(ADMIT)] = {EVIDENCE_ACTION, .kind = HV_ADMIT, .actions = SENDING,
                          .side = SIDE_DESTINATION, .build = guard_build_admit},
     [HOSTD_OP(OPEN_FIREWALL)] = {EVIDENCE_GRANT, .kind = HV_OPEN, .actions = ACTION(MIGRATE),
                                  .side = SIDE_DESTINATION, .build = guard_build_open_firewall},
     [HOSTD_OP(CLOSE_FIREWALL)] = {EVIDENCE_NONE, .kind = HV_CLOSE},
-    [HOSTD_OP(MIGRATE)] = {EVIDENCE_UNUSED_ACTION, .kind = HV_MIGRATE, .actions = ACTION(MIGRATE),
+    [HOSTD_OP(MIGRATE)] = {EVIDENCE_UNUSED_ACTION, .kind = HV_MIGRATE, .actions = SENDING,
                            .completes = true, .build = guard_build_migrate},
     [HOSTD_OP(RECOVER_POSTCOPY)] = {EVIDENCE_GRANT, .kind = HV_MIGRATE, .actions = ACTION(MIGRATE),
                                     .completes = true, .build = guard_build_recover_postcopy},
-    [HOSTD_OP(TUNE)] = {EVIDENCE_GRANT, .kind = HV_TUNE, .actions = ACTION(MIGRATE),
+    [HOSTD_OP(TUNE)] = {EVIDENCE_GRANT, .kind = HV_TUNE, .actions = SENDING,
                         .build = guard_build_tune},
     [HOSTD_OP(POSTCOPY)] = {EVIDENCE_GRANT, .kind = HV_POSTCOPY, .actions = ACTION(MIGRATE)},
-    [HOSTD_OP(ABORT)] = {EVIDENCE_GRANT, .kind = HV_ABORT,
-                         .actions = ACTION(MIGRATE) | ACTION(SUSPEND)},
+    [HOSTD_OP(ABORT)] = {EVIDENCE_GRANT, .kind = HV_ABORT, .actions = SENDING | ACTION(SUSPEND)},
     [HOSTD_OP(RESUME)] = {EVIDENCE_GRANT, .kind = HV_RESUME, .actions = ACTION(MIGRATE)},
     [HOSTD_OP(DISCARD)] = {EVIDENCE_GRANT, .kind = HV_DISCARD, .actions = ACTION(MIGRATE),
                            .build = guard_require_running_on_peer},

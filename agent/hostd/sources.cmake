@@ -271,6 +271,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/storage/disks_proof.c
     agent/io/libvirt/storage/disks_send.c
     agent/io/libvirt/storage/kept_disks.c
+    agent/io/libvirt/storage/kept_prepare.c
     agent/io/libvirt/storage/kept_space.c
     agent/io/libvirt/storage/leftovers.c
     agent/io/libvirt/storage/leftovers_release.c

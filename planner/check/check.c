@@ -343,6 +343,20 @@ static void check_copy(struct checker *c, const char *id, const json_t *a)
         find(c, id, FIT_ORDER, "no user requested that a disk of %s move to another pool", name);
 }
 
+/* A prepared copy changes no placement. */
+static void check_preparation(struct checker *c, const char *id, const json_t *a)
+{
+    const char *name = text_of(a, "vm");
+    int v = world_vm(&c->w, name, text_at(a, "uuid"));
+    int from = world_host(&c->w, text_of(a, "from")), to = world_host(&c->w, text_of(a, "to"));
+    if (v < 0 || from < 0 || c->w.vms[v].at != from)
+        find(c, id, FIT_PLACE, "%s is not on %s", name, text_of(a, "from"));
+    if (to < 0 || to == from)
+        find(c, id, FIT_PLACE, "%s is not another host", text_of(a, "to"));
+    if (!json_path_equals(c->body, "class", "user"))
+        find(c, id, FIT_ORDER, "no user requested a copy of %s", name);
+}
+
 static bool is_empty(const struct checker *c, int host)
 {
     for (int v = 0; v < c->w.n_vms; v++)
@@ -403,6 +417,8 @@ static void check_action(struct checker *c, const json_t *a)
         check_in_place(c, id, a, type);
     else if (strcmp(type, "copy-storage") == 0)
         check_copy(c, id, a);
+    else if (strcmp(type, "prepare-copy") == 0)
+        check_preparation(c, id, a);
     else if (strcmp(type, "standby") == 0 || strcmp(type, "wake") == 0)
         check_power(c, id, a, type[0] == 'w');
     else

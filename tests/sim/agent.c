@@ -152,6 +152,8 @@ static void hand_out(struct sim *s, struct sim_host *h, struct effect *e)
     case EFFECT_JOB:
         if (s->days != NULL && days_run_power_job(s, h, e->job))
             break;
+        if (preparations_job(s, h, e->job))
+            break;
         if (s->ha == NULL)
             witness_job(s, h, e->job);
         if (s->ha == NULL || !ha_job(s, h, e))

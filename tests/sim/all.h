@@ -212,6 +212,7 @@ enum all_drain_stop { DRAIN_STOP_NONE, DRAIN_STOP_PERMITTED, DRAIN_STOP_DONE };
 
 struct all_vm {
     enum all_vm_kind kind;
+    bool moves_by_difference; /* its host describes its local disk */
     bool is_spare;            /* it is shut off from the start */
     bool is_unborn;           /* a user creates it later */
     bool is_deleted;          /* or unborn */

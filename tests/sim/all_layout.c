@@ -141,6 +141,19 @@ void all_describe_vm(const struct sim *s, int vm, Skein__VmDetail *detail)
     CODEC_SET(detail, local_disk_mib, kind == KIND_LOCAL_DISK ? LOCAL_DISK_MIB : 0);
     detail->blockers = blockers;
     detail->n_blockers = kind == KIND_IMMOVABLE;
+    if (!s->all->vms[vm].moves_by_difference)
+        return;
+    static Skein__DiskImage images[SIM_VMS_MAX], *disks[SIM_VMS_MAX];
+    static char paths[SIM_VMS_MAX][DISK_NAME];
+    snprintf(paths[vm], sizeof paths[vm], "/images/vm%d.img", vm + 1);
+    images[vm] = (Skein__DiskImage)SKEIN__DISK_IMAGE__INIT;
+    images[vm].target = (char *)"vda";
+    images[vm].format = (char *)"raw";
+    images[vm].path = paths[vm];
+    disks[vm] = &images[vm];
+    detail->disks = &disks[vm];
+    detail->n_disks = 1;
+    detail->overlay_obstacle = (char *)"";
 }
 
 /* ---- the whole ---- */

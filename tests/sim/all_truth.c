@@ -101,6 +101,8 @@ static bool has_taken_place(const struct sim *s, const struct plan *p, const str
     if (m->type == PLAN_STANDBY)
         return !all_is_powered(s, host) || s->all->hosts[host].asleep_at >= made_at;
     int vm = sim_vm_index(s, m->uuid);
+    if (m->type == PLAN_PREPARE_COPY)
+        return s->preparations[vm].to == host && s->preparations[vm].sent_mib == PREPARATION_MIB;
     if (s->all->vms[vm].ran_at[host] >= made_at)
         return true;
     return (ha_running_on(s, vm) == host) != plan_move_stops(m);
@@ -111,7 +113,7 @@ static void check_result(struct sim *s, const struct plan *p, const struct plan_
     const struct plan_move *m = i->move;
     Skein__ActionState state = plan_item_state(i);
     bool has_failed = state == ALL_ACTION(FAILED) || state == ALL_ACTION(NEEDS_OPERATOR);
-    if (has_failed && !plan_move_is_power(m)) {
+    if (has_failed && !plan_move_is_power(m) && m->type != PLAN_PREPARE_COPY) {
         struct all_vm *v = &s->all->vms[sim_vm_index(s, m->uuid)];
         v->n_failures++;
         v->failed_at = s->now;

@@ -86,6 +86,15 @@ struct migration {
     msec began, duration;
 };
 
+struct preparation {
+    bool active;
+    int from, to;
+    uint64_t job;
+    unsigned life; /* of the agent that ordered it */
+    uint32_t mib_s;
+    uint64_t sent_mib; /* stays on the destination */
+};
+
 #define DISK_NAME 64
 #define DISKS_POOL "fast"
 
@@ -368,6 +377,7 @@ struct sim {
     msec vm_moved_at[SIM_VMS_MAX];            /* a migration of it ended; 0: never */
     struct migration migrations[SIM_VMS_MAX]; /* one a VM */
     struct disk disks[SIM_VMS_MAX];           /* likewise */
+    struct preparation preparations[SIM_VMS_MAX];
 
     struct agreement agreement;
     struct state *witness; /* the state by all that is committed */
@@ -448,6 +458,12 @@ void world_shut_down_for_standby(struct sim *s, const struct sim_host *h, msec d
 void world_wake(struct sim *s, struct sim_host *h); /* nothing, where it does not sleep */
 Skein__HostDetail *world_observe(struct sim *s, struct sim_host *h);
 void world_set(struct sim *s, int host, int vm, struct dom dom);
+
+/* ---- preparations.c ---- */
+
+#define PREPARATION_MIB 4096
+/* Returns false unless the job sends, follows or stops a prepared copy. */
+bool preparations_job(struct sim *s, struct sim_host *h, const struct hv_job *job);
 
 /* ---- disks.c ---- */
 

@@ -29,7 +29,8 @@ void witness_check(struct sim *s)
 
 static bool is_apart(const struct plan_move *m)
 {
-    return plan_move_is_power(m) || m->type == PLAN_COPY_STORAGE || m->type == PLAN_START;
+    return plan_move_is_power(m) || m->type == PLAN_COPY_STORAGE || m->type == PLAN_START ||
+           m->type == PLAN_PREPARE_COPY;
 }
 
 bool witness_is_apart(const struct sim *s, const char *plan, const char *action)

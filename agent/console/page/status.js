@@ -11,7 +11,8 @@ const SHOWN = 3 // findings or migrations that are not folded away
 /** @type {Record<string, string>} */
 const LABELS = { error: 'Error: ', warning: 'Warning: ' }
 /** @type {Record<string, string>} */
-const ACTIVITIES = { migrate: 'Migrating', wake: 'Waking', standby: 'Entering standby', start: 'Starting', restart: 'Restarting', shutdown: 'Shutting down' }
+const ACTIVITIES = { migrate: 'Migrating', wake: 'Waking', standby: 'Entering standby', start: 'Starting', restart: 'Restarting', shutdown: 'Shutting down',
+  'prepare-copy': 'Preparing a copy' }
 
 /** @param {import('./types.js').View} view */
 function findings(view) {

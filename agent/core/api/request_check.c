@@ -6,9 +6,12 @@
 #include "agent/core/model/judge.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/start_request.h"
+#include "agent/core/orders/storage.h"
+#include "agent/core/plan/shared_limits.h"
 #include "agent/core/planning/departure.h"
 #include "agent/core/sites/site_mapping.h"
 #include "agent/core/state/hosts.h"
+#include "agent/core/storage/difference.h"
 #include "agent/core/storage/disk_check.h"
 #include "agent/core/storage/shared_files.h"
 #include "planner/core/model/blocker.h"
@@ -129,6 +132,28 @@ static int check_disks(const struct api_context *c, const Skein__VmDetail *vm,
     return disk_check_move(&move, to->capability, to->vms, to->n_vms, err);
 }
 
+static int check_preparation(const struct api_context *c, const Skein__VmDetail *vm,
+                             const struct view_host *to, struct err *err)
+{
+    size_t n_open = 0;
+    if (state_require_cluster_version(c->state, CLUSTER_VERSION_0_8, "skein copies --prepare",
+                                      err) < 0 ||
+        storage_check_keeps_copies(state_settings(c->state), vm, err) < 0 ||
+        difference_check_preparation(vm, err) < 0)
+        return -(int)err->code;
+    enum host_condition condition = reports_judge_by_name(c->view, c->state, c->step, to->name);
+    if (condition != CONDITION_CURRENT)
+        return err_set(err, ERR_UNAVAILABLE, "%s cannot receive a copy, because it %s", to->name,
+                       reports_describe(condition));
+    FOR_EACH_PLAN (p, c->state)
+        n_open += !plan_state_ended(p->state) && p->body->moves[0].type == PLAN_PREPARE_COPY;
+    /* They can wait for hours, and must leave room for the plans of other requests. */
+    if (n_open >= ROUTINE_PLANS_MAX / 2)
+        return err_set(err, ERR_LIMIT,
+                       "%zu copies are waiting already; try again when they are done", n_open);
+    return 0;
+}
+
 /* A host still lists a VM for a moment after the VM has migrated away. */
 static bool has_just_left(const struct api_context *c, const char *uuid, const char *host)
 {
@@ -215,10 +240,12 @@ int api_check_request(const struct api_context *c, const struct gate_vote *vote,
     if (to == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein host list",
                        vote->to);
-    if (from == to && has_just_left(c, vote->uuid, to->name))
+    if (from == to && how.mode != MIGRATE_PREPARE && has_just_left(c, vote->uuid, to->name))
         return 0;
     if (from == to)
         return err_set(err, ERR_CONFLICT, "VM %s runs on %s already", name, vote->to);
+    if (how.mode == MIGRATE_PREPARE)
+        return check_preparation(c, vm, to, err);
     if (how.mode == MIGRATE_OFFLINE &&
         duplicate_vm_check_offline_move(c->view, state_ha(c->state), vote->uuid, to->name, err) < 0)
         return -(int)err->code;

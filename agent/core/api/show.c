@@ -283,6 +283,8 @@ static json_t *flight_json(const struct api_context *c, const struct plan *plan,
     if (plan_move_is_power(m))
         json_object_update_new(
             o, json_pack("{s:s, s:s}", "type", plan_action_type_name(m->type), "host", m->to));
+    if (m->type == PLAN_PREPARE_COPY)
+        json_object_set_new(o, "type", json_string(plan_action_type_name(m->type)));
     return o;
 }
 

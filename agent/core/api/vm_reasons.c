@@ -63,6 +63,8 @@ static void describe_action(const struct plan_move *m, struct buf *text)
         buf_adds(text, "shuts it down");
     else if (m->type == PLAN_SUSPEND)
         buf_adds(text, "suspends it");
+    else if (m->type == PLAN_PREPARE_COPY)
+        buf_addf(text, "prepares a copy of its disks on %s", m->to);
     else if (m->type == PLAN_COPY_STORAGE)
         buf_addf(text, "moves its disk to pool %s", m->how.pool);
     else

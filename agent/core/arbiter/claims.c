@@ -168,6 +168,8 @@ json_t *claims_list_vms(const struct arbiter *a, const struct plan *p, unsigned 
     for (const struct plan_move *m = p->body->moves; m < p->body->moves + p->body->n_moves; m++) {
         if (plan_move_is_power(m) || plan_body_next_of_subject(p->body, m, NULL) != m)
             continue;
+        if (m->type == PLAN_PREPARE_COPY)
+            continue;
         if (is_less_urgent && has_lingering_shutdown(a, p, m))
             continue;
         if (has_open_action(p, m, goes_first))

@@ -3,6 +3,7 @@
  *   Action of a running plan         It claims its subject against
  *   ------------------------------   ------------------------------------------------
  *   ended                            nothing
+ *   preparation of a copy            other preparations for its VM
  *   permitted or running             all work
  *   unstarted, in a halted plan      nothing
  *   unstarted standby or wake-up     new plans, except necessary work that can follow it

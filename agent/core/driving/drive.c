@@ -280,6 +280,8 @@ static bool overdue(const struct drive *v, msec limit)
         return true;
     if (v->i->move->type == PLAN_COPY_STORAGE && !evidence_source_is_silent(v))
         return false;
+    if (v->i->move->type == PLAN_PREPARE_COPY) /* it fails as soon as its source is silent */
+        return false;
     msec allowed = MAX(v->driver->term->conf->action_timeout, 4 * v->i->move->slow_estimate_ms);
     return now - (msec)v->i->permit->issued_at_ms >= allowed + 2 * limit;
 }

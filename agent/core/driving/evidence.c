@@ -381,6 +381,8 @@ static enum outcome_type get_type(const struct plan_move *m)
         return m->definition_digest != NULL ? OUTCOME_RESTART : OUTCOME_START;
     if (plan_move_stops(m))
         return OUTCOME_STOP;
+    if (m->type == PLAN_PREPARE_COPY)
+        return OUTCOME_PREPARATION;
     return m->type == PLAN_COPY_STORAGE ? OUTCOME_DISK_MOVE : OUTCOME_MIGRATION;
 }
 

@@ -23,6 +23,14 @@
     }
 
 static const struct outcome table[] = {
+    /* Nothing relies on a kept copy, so no outcome of its preparation needs an operator. */
+    {.types = OUTCOME_PREPARATION,
+     .stages = OUTCOME_UNDECIDED | OUTCOME_LATE,
+     .state = FAILED,
+     .code = ERR_UNAVAILABLE,
+     .cause = CAUSE_HOST_AWAY,
+     .message = "{source} has stopped reporting on the copy; {destination} keeps what has arrived"},
+
     /* ---- a host has failed ---- */
 
     {.types = OUTCOME_STANDBY,
@@ -367,6 +375,11 @@ static const struct outcome table[] = {
     {.types = OUTCOME_DISK_MOVE,
      .stages = LIVE | OUTCOME_WATCHED,
      .awaits = "the host's report on which image the VM uses",
+     .limit_ms = LEADER_UNKNOWN_MS},
+
+    {.types = OUTCOME_PREPARATION,
+     .stages = OUTCOME_PERMITTED | OUTCOME_WATCHED,
+     .awaits = "the source's result",
      .limit_ms = LEADER_UNKNOWN_MS},
 
     {.types = OUTCOME_STOP,

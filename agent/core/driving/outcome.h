@@ -18,6 +18,7 @@ enum outcome_type {
     OUTCOME_RESTART = 1 << 4, /* by high availability */
     OUTCOME_STANDBY = 1 << 5,
     OUTCOME_WAKE = 1 << 6,
+    OUTCOME_PREPARATION = 1 << 7, /* of a kept copy */
 };
 
 enum outcome_stage {

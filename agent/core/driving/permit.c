@@ -122,7 +122,8 @@ static bool is_in_place(const struct drive *v)
     else
         snprintf(text, sizeof text, "the VM is on %s already", host);
     /* Only a user's request depends on the destination. Other plans relieve the source. */
-    bool missed = place != PLACE_DESTINATION && work_kind_of(v->p->body) == WORK_USER;
+    bool missed = place != PLACE_DESTINATION && work_kind_of(v->p->body) == WORK_USER &&
+                  v->i->move->type != PLAN_PREPARE_COPY;
     driver_found(v, missed ? FAILED : SKIPPED, place == PLACE_DESTINATION ? ERR_OK : ERR_CONFLICT,
                  text, "");
     return false;

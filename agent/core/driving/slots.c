@@ -231,6 +231,37 @@ static bool awaits_voter_change(const struct drive *v)
     return type != PLAN_START && type != PLAN_WAKE && !v->p->body->emergency;
 }
 
+static bool involves_host(const struct plan_move *m, const char *host)
+{
+    return strcmp(m->from, host) == 0 || strcmp(m->to, host) == 0;
+}
+
+/* A host sends one prepared copy at a time and receives one, in the order of their plans. */
+static const char *find_limit_of_preparation(const struct drive *v)
+{
+    const struct plan_move *own = v->i->move;
+    bool is_older = true;
+    for (struct running_cursor at = {0}; state_next_running_item(v->state, &at);) {
+        const struct plan_move *m = at.item->move;
+        if (at.item == v->i) {
+            is_older = false;
+            continue;
+        }
+        bool is_live = plan_item_live(at.item);
+        if (m->type != PLAN_PREPARE_COPY) {
+            if (is_live && (involves_host(m, own->from) || involves_host(m, own->to)))
+                return "other work on its hosts, which goes before a copy in the background";
+            continue;
+        }
+        bool is_next = is_older && at.plan->state == SKEIN__PLAN_STATE__PLAN_ONGOING &&
+                       plan_item_state(at.item) == SKEIN__ACTION_STATE__ACTION_PENDING;
+        bool shares_end = strcmp(m->from, own->from) == 0 || strcmp(m->to, own->to) == 0;
+        if ((is_live || is_next) && shares_end)
+            return "another copy, because a host prepares one at a time";
+    }
+    return NULL;
+}
+
 const char *slots_find_limit(const struct drive *v)
 {
     if (v->i->move->type == PLAN_START && !start_has_room(v))
@@ -240,6 +271,8 @@ const char *slots_find_limit(const struct drive *v)
         return "the limit of starts that the voters handle at a time";
     if (awaits_voter_change(v))
         return "the replacement of a voter";
+    if (v->i->move->type == PLAN_PREPARE_COPY)
+        return find_limit_of_preparation(v);
     if (v->i->move->type != PLAN_MIGRATE) /* no link is taken */
         return NULL;
     const struct node_conf *c = v->driver->term->conf;

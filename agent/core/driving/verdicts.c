@@ -112,6 +112,8 @@ static struct recheck_action action_of(const struct driver *driver, const struct
     bool failed = plan_action_ended(state) && state != SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
     if (failed || plan_move_is_in_place(m) || (plan_state_running(p->state) && m->step > step))
         return a;
+    if (m->type == PLAN_PREPARE_COPY)
+        return a;
     if (plan_move_is_power(m))
         a.type = m->type == PLAN_WAKE ? RECHECK_WAKE : RECHECK_STANDBY;
     if (!plan_action_ended(state))

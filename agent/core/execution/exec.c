@@ -6,6 +6,7 @@
 #include "agent/core/execution/action.h"
 #include "agent/core/execution/guest_check.h"
 #include "agent/core/execution/move_running.h"
+#include "agent/core/execution/prepare.h"
 #include "agent/core/execution/proof.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/model/concurrency.h"
@@ -84,6 +85,7 @@ static void take_parameters(const struct exec *e, struct action *a, const struct
     a->way = m->type == PLAN_MIGRATE        ? NULL
              : plan_move_is_power(m)        ? &power_way
              : m->type == PLAN_COPY_STORAGE ? &disk_way
+             : m->type == PLAN_PREPARE_COPY ? &prepare_way
              : m->type == PLAN_START        ? &start_way
                                             : &vm_way;
     a->move.how = m->how;
@@ -282,6 +284,8 @@ static bool is_moved_here(const struct exec *e, const char *uuid, msec seen)
 {
     for (size_t i = 0; i < e->n; i++) {
         const struct action *a = e->actions[i];
+        if (a->type == PLAN_PREPARE_COPY)
+            continue;
         if ((!action_is_terminal(a) || a->since_mono >= seen) && strcmp(a->record->uuid, uuid) == 0)
             return true;
     }
@@ -350,6 +354,8 @@ static int check_start(const struct exec *e, const struct step *s, const Skein__
         bool open = a->state == EXEC_NEEDS_OPERATOR;
         if (move->definition_digest != NULL && (a->type != PLAN_START || open))
             continue; /* a migration that a host's failure has left open delays no restart */
+        if (a->type == PLAN_PREPARE_COPY && move->type != PLAN_PREPARE_COPY)
+            continue; /* it gives way */
         if ((busy || open) && strcmp(a->record->uuid, move->uuid) == 0)
             return err_set(err, ERR_CONFLICT, "%s is already part of action %s/%s, which %s",
                            move->vm, a->record->plan, a->record->action,
@@ -583,7 +589,7 @@ void exec_reply(struct exec *e, struct step *s, const char *from, const Skein__R
         }
         if (report_reply(a, s, from, reply) || proof_reply(a, s, from, reply) ||
             power_reply(e, a, s, from, reply) || carry_reply(e, a, s, from, reply) ||
-            start_reply(e, a, s, from, reply))
+            start_reply(e, a, s, from, reply) || prepare_reply(e, a, s, from, reply))
             return;
         if (a->state == EXEC_RESERVE && a->request != 0 && a->request == reply->id &&
             strcmp(from, a->record->to) == 0) {
@@ -653,7 +659,7 @@ void exec_cancel_migrations(struct exec *e, struct step *s, const char *reason)
         const struct action *a = e->actions[i];
         if (action_is_terminal(a) || a->cancelled || !action_has_started(a))
             continue;
-        if (a->type == PLAN_MIGRATE || a->type == PLAN_COPY_STORAGE)
+        if (a->type == PLAN_MIGRATE || a->type == PLAN_COPY_STORAGE || a->type == PLAN_PREPARE_COPY)
             cancel(e, s, a->record->plan, reason);
     }
 }
@@ -759,6 +765,6 @@ size_t exec_active(const struct exec *e)
 {
     size_t n = 0;
     for (size_t i = 0; i < e->n; i++)
-        n += !action_is_terminal(e->actions[i]);
+        n += !action_is_terminal(e->actions[i]) && e->actions[i]->type != PLAN_PREPARE_COPY;
     return n;
 }

@@ -5,6 +5,7 @@
 #include "agent/core/execution/action.h"
 #include "agent/core/execution/guest_check.h"
 #include "agent/core/execution/move_running.h"
+#include "agent/core/execution/prepare.h"
 #include "agent/core/execution/rekey_guard.h"
 #include "agent/core/orders/storage.h"
 #include "agent/core/permits/hook.h"
@@ -78,6 +79,8 @@ static int hear_voters(struct exec *e, struct action *a, struct step *s)
 
 static bool tick_confirm(struct exec *e, struct action *a, struct step *s)
 {
+    if (prepare_make_way(e, a, s))
+        return false;
     int heard = hear_voters(e, a, s);
     if (heard <= 0)
         return heard < 0;

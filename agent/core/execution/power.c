@@ -40,7 +40,7 @@ static bool may_repeat_wake(const struct action *a, const struct step *s)
 /* A wake-up that the leader has given up only waits for its timeout, so it blocks nothing. */
 bool action_is_in_progress(const struct action *a, const struct step *s)
 {
-    if (action_is_terminal(a))
+    if (action_is_terminal(a) || a->type == PLAN_PREPARE_COPY) /* nothing waits for a copy */
         return false;
     return a->type != PLAN_WAKE || a->state != EXEC_SETTLE || may_repeat_wake(a, s);
 }

@@ -86,6 +86,13 @@ static bool is_start(const Skein__JournalRecord *record)
     return strcmp(record->from, record->to) == 0;
 }
 
+/* It takes no capacity and delays nothing. It only answers the source's repeated requests, so it is
+ * not journaled either. */
+static bool is_preparation(const struct hold *h)
+{
+    return h->how.mode == MIGRATE_PREPARE;
+}
+
 static void journal_key(const Skein__JournalRecord *record, char *ret, size_t size)
 {
     snprintf(ret, size, "destination:%s/%s", record->plan, record->action);
@@ -136,12 +143,13 @@ static void hold_drop(struct reserve *r, struct step *s, struct hold *h, const c
     effect_trace(s, "reserve %s/%s: dropped: %s", h->record->plan, h->record->action, why);
     char key[2 * HV_NAME_MAX + 32];
     journal_key(h->record, key, sizeof key);
-    if (reserve_is_held(h) && h->record->autostart)
+    bool awaited_vm = reserve_is_held(h) && !is_preparation(h);
+    if (awaited_vm && h->record->autostart)
         reserve_start(r, s, h, key);
-    else if (reserve_is_held(h))
+    else if (awaited_vm)
         effect_journal(s, key, NULL);
     close_way(r, s, h);
-    if (reserve_is_held(h)) {
+    if (awaited_vm) {
         struct lately *l = &r->lately[r->next_lately++ % RESERVE_LATELY];
         snprintf(l->uuid, sizeof l->uuid, "%s", h->record->uuid);
         l->mono = s->now.mono;
@@ -304,11 +312,11 @@ static int check_others(const struct reserve *r, const struct step *s, const str
             return err_set(err, ERR_CONFLICT,
                            "%s already has a reservation on this host for action %s/%s", move->vm,
                            record->plan, record->action);
-        inflow += !arrived && !is_start(record);
+        inflow += !arrived && !is_start(record) && !is_preparation(r->holds[i]);
     }
     unsigned overlap = move->how.link_mbps > 0; /* see driving/links.c */
     unsigned limit = concurrency_effective_limit(s->conf, s->conf->limit_inflow, &move->how);
-    if (move->type != PLAN_START && inflow >= limit + overlap)
+    if (move->type == PLAN_MIGRATE && inflow >= limit + overlap)
         return err_set(err, ERR_LIMIT, "%u VMs are arriving on this host%s, and the limit is %u",
                        inflow, by_hand > 0 ? " (including manual migrations)" : "", limit);
     return 0;
@@ -333,7 +341,8 @@ static Skein__JournalRecord *record_new(const struct plan_body *body, const stru
     record.memory_mib = q->vm->memory_mib;
     record.persistent = q->vm->persistent;
     CODEC_SET(&record, autostart, q->vm->persistent && q->vm->autostart);
-    record.source_addresses = q->source_addresses;
+    if (move->type != PLAN_PREPARE_COPY) /* it uses none of QEMU's ports */
+        record.source_addresses = q->source_addresses;
     record.has_handover = record.handover = q->handover;
     return (Skein__JournalRecord *)codec_copy(&record.base);
 }
@@ -369,6 +378,18 @@ static bool answer_known(const struct reserve *r, struct step *s, const char *fr
     return true;
 }
 
+/* While the hypervisor sets a preparation up, a newer request has to wait for that moment. */
+static void drop_preparation(struct reserve *r, struct step *s, const char *uuid)
+{
+    for (size_t i = 0; i < r->n; i++) {
+        struct hold *h = r->holds[i];
+        if (is_preparation(h) && h->state != HOLD_ADMIT && strcmp(h->record->uuid, uuid) == 0) {
+            hold_drop(r, s, h, "another action concerns the VM");
+            return;
+        }
+    }
+}
+
 void reserve_request(struct reserve *r, struct step *s, const char *from, uint64_t id,
                      const Skein__Reserve *q)
 {
@@ -387,6 +408,7 @@ void reserve_request(struct reserve *r, struct step *s, const char *from, uint64
     struct hold *old = reserve_find(r, body->id, move->id);
     if (old != NULL && old->state != HOLD_EXPIRED)
         hold_drop(r, s, old, "the reservation was requested again with another permit");
+    drop_preparation(r, s, move->uuid);
     if (check_others(r, s, move, &err) < 0) {
         answer_refused(r, s, from, id, q->permit, &err);
         return;
@@ -420,7 +442,8 @@ static void hold_keep(struct reserve *reserve, struct step *s, struct hold *h)
     h->record->reservation = xstrdup(h->id);
     journal_key(h->record, key, sizeof key);
     reserve_start_forget(reserve, key);
-    effect_journal(s, key, h->record);
+    if (!is_preparation(h))
+        effect_journal(s, key, h->record);
     const Skein__JournalRecord *r = h->record;
     budget_spend(reserve->budget, s, &h->order, r->plan, r->action);
     effect_audit(s, "reserve.granted", "{s:s, s:s, s:s, s:s, s:s, s:s, s:s}", "plan", r->plan,
@@ -468,8 +491,8 @@ static void hold_confirmed(struct reserve *r, struct step *s, struct hold *h)
 {
     drop_replaced_migration(r, s, h);
     confirm_free(TAKE_PTR(h->confirm));
-    h->state = HOLD_OBSERVE;
-    hold_job(s, h, HV_OBSERVE);
+    h->state = is_preparation(h) ? HOLD_ADMIT : HOLD_OBSERVE;
+    hold_job(s, h, is_preparation(h) ? HV_ADMIT : HV_OBSERVE);
 }
 
 /* Only what this move has brought: a definition that was here before is its owner's. The hypervisor
@@ -541,6 +564,8 @@ void reserve_hv(struct reserve *r, struct step *s, const struct hv_result *resul
         expired_seen(r, s, h, result);
     } else if (result->err.code != ERR_OK) {
         hold_refuse(r, s, h, &result->err);
+    } else if (is_preparation(h)) {
+        hold_keep(r, s, h);
     } else if (h->state == HOLD_ADMIT && s->conf->firewall && !is_start(h->record)) {
         struct hv_job job = firewall_job(s, h, HV_OPEN);
         h->state = HOLD_OPEN;
@@ -641,6 +666,10 @@ static void tick_held(struct reserve *r, struct step *s, struct hold *h)
         return;
     }
     bool over = h->state == HOLD_HELD && s->now.mono >= h->deadline_mono;
+    if (over && is_preparation(h)) {
+        hold_drop(r, s, h, "expired");
+        return;
+    }
     bool lost = h->state == HOLD_EXPIRED && s->now.mono - h->job_mono >= RESERVE_JOB_PATIENCE;
     if (over || lost) {
         h->state = HOLD_EXPIRED;
@@ -664,7 +693,8 @@ void reserve_tick(struct reserve *r, struct step *s)
 bool reserve_expected(const struct reserve *r, const char *uuid, msec now)
 {
     for (size_t i = 0; i < r->n; i++)
-        if (reserve_is_held(r->holds[i]) && strcmp(r->holds[i]->record->uuid, uuid) == 0)
+        if (reserve_is_held(r->holds[i]) && !is_preparation(r->holds[i]) &&
+            strcmp(r->holds[i]->record->uuid, uuid) == 0)
             return true;
     for (size_t i = 0; i < RESERVE_LATELY; i++)
         if (strcmp(r->lately[i].uuid, uuid) == 0 && now - r->lately[i].mono < RESERVE_LATELY_MS)
@@ -679,5 +709,8 @@ bool reserve_waits(const struct reserve *r)
 
 size_t reserve_count(const struct reserve *r)
 {
-    return r->n;
+    size_t n = 0;
+    for (size_t i = 0; i < r->n; i++)
+        n += !is_preparation(r->holds[i]);
+    return n;
 }

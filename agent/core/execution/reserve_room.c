@@ -57,7 +57,8 @@ static bool need_of(const Skein__VmDetail *vm, uint32_t page_kib, struct need *r
 static struct need need_of_hold(const struct hold *h, uint32_t page_kib)
 {
     struct need need = {.memory_mib = sat_signed(h->record->memory_mib), .vcpus = h->record->vcpus};
-    if (h->how.mode == MIGRATE_OFFLINE) /* a definition takes nothing */
+    /* A definition takes nothing, and neither does a kept copy. */
+    if (h->how.mode == MIGRATE_OFFLINE || h->how.mode == MIGRATE_PREPARE)
         return (struct need){0};
     if (h->vm != NULL)
         need_of(h->vm, page_kib, &need);

@@ -72,11 +72,17 @@ static void list_moves(const struct state *state, struct facts *f)
             const Skein__ActionReport *report = p->items[i].report;
             if (report == NULL || report->state != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
                 continue;
-            if (move->type == PLAN_MIGRATE && move->how.storage != MIGRATE_STORAGE_NONE)
+            bool copies = move->type == PLAN_MIGRATE && move->how.storage != MIGRATE_STORAGE_NONE;
+            if (copies || move->type == PLAN_PREPARE_COPY)
                 ARRAY_APPEND(f->moves, f->n_moves, f->cap_moves,
                              (struct past_move){move->uuid, move, report});
         }
     ARRAY_SORT(f->moves, f->n_moves, compare_moves);
+}
+
+static const char *get_host_of_copy(const struct plan_move *move)
+{
+    return move->type == PLAN_PREPARE_COPY ? move->to : move->from;
 }
 
 /* Finds the newest move that used a kept copy, and the earlier one that had left that copy. */
@@ -88,7 +94,7 @@ static struct change_rate learn_rate(const struct facts *f, const struct model_v
         const struct past_move *m = &f->moves[at];
         if (back == NULL && m->report->saved_mib > 0) {
             back = m;
-        } else if (back != NULL && strcmp(m->move->from, back->move->to) == 0) {
+        } else if (back != NULL && strcmp(get_host_of_copy(m->move), back->move->to) == 0) {
             int64_t saved = MIN(sat_signed(back->report->saved_mib), vm->local_disk_mib);
             msec away = sat_sub(sat_signed(back->report->started_at_ms),
                                 sat_signed(m->report->ended_at_ms));

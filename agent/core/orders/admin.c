@@ -222,9 +222,13 @@ int admin_check_move(const struct admin *a, const struct plan_body *body, const 
             err, ERR_CANCELLED,
             "VM %s must migrate over TLS, unless an admin grants an exception (skein vm except)",
             m->vm);
-    if (to != NULL && to->state != UP && (m->type == PLAN_MIGRATE || m->type == PLAN_START))
+    bool fills_host =
+        m->type == PLAN_MIGRATE || m->type == PLAN_START || m->type == PLAN_PREPARE_COPY;
+    if (to != NULL && to->state != UP && fills_host)
         return err_set(err, ERR_CANCELLED, "%s accepts no VMs: it was set to %s by %s", m->to,
                        admin_state_name(to->state), to->vote->person);
+    if (m->type == PLAN_PREPARE_COPY) /* it disturbs no VM that is held */
+        return 0;
     if (strcmp(body->policy, ADMIN_DRAIN_POLICY) == 0 && !plan_move_is_power(m) &&
         knows(a, m->from) && !admin_drains(a, m->from) && !makes_room_for_drain(a, body, m))
         return err_set(err, ERR_CANCELLED, "%s is not being drained any more", m->from);

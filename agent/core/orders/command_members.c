@@ -151,7 +151,7 @@ MEMBERS(spread_members,
     FLAG("start", "Start these shut-off VMs on their destinations instead. The plan has all of them, or is refused."));
 
 MEMBERS(parameters_members,
-    TEXT("mode", "The migration mode. storage requires pool and one disk.", .choices = &(MIGRATE_MODES(AS_WORD))[1]),
+    TEXT("mode", "The migration mode. storage requires pool and one disk. prepare only copies the disks, and requires bandwidth_mib_s.", .choices = &(MIGRATE_MODES(AS_WORD))[1]),
     FLAG("tls", "Encrypt the migration (default: true)."),
     FLAG("auto_converge", "Throttle the guest if the migration does not converge."),
     COUNT("parallel", UINT8_MAX, "The number of connections."),

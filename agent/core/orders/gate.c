@@ -66,8 +66,8 @@ static bool suits_group(const char *parameters)
 {
     struct migration_choice how;
     gate_how(parameters, &how);
-    return how.mode != MIGRATE_OFFLINE && how.mode != MIGRATE_STORAGE && how.accepted == 0 &&
-           how.disks[0] == '\0';
+    bool is_live = how.mode == MIGRATE_PRECOPY || migrate_is_postcopy(how.mode);
+    return is_live && how.accepted == 0 && how.disks[0] == '\0';
 }
 
 static int read_group(const json_t *command, struct gate_vote *v, struct err *err)
@@ -176,7 +176,7 @@ bool gate_same_how(const char *parameters, const struct migration_choice *how)
 {
     struct migration_choice asked;
     if (parameters == NULL || parameters[0] == '\0')
-        return how->mode != MIGRATE_STORAGE && how->accepted == 0;
+        return how->mode != MIGRATE_STORAGE && how->mode != MIGRATE_PREPARE && how->accepted == 0;
     gate_how(parameters, &asked);
     return migration_keeps_to(how, &asked);
 }

@@ -2,6 +2,7 @@
 
 #include "agent/core/orders/key_roles.h"
 #include "agent/core/orders/tags.h"
+#include "proto/base/texts.h"
 
 static const char *tag_of(const struct settings *settings, const Skein__VmDetail *vm,
                           const char *key)
@@ -43,6 +44,17 @@ bool storage_keeps_copies(const struct settings *settings, const Skein__VmDetail
 {
     return storage_keep_copies_setting_is_on(
         storage_get_vm_setting(settings, vm, STORAGE_KEEP_COPIES_KEY));
+}
+
+int storage_check_keeps_copies(const struct settings *settings, const Skein__VmDetail *vm,
+                               struct err *err)
+{
+    if (storage_keeps_copies(settings, vm))
+        return 0;
+    return err_set(err, ERR_DENIED,
+                   "no copies are kept of VM %s, because its tag or the setting "
+                   "storage.keep_copies is off",
+                   or_empty(vm->name));
 }
 
 bool storage_allows_migration_without_locks(const struct settings *settings,

@@ -18,6 +18,9 @@ bool storage_vm_has_local_disk_tag(const struct settings *settings, const Skein_
 
 /* Returns true if hosts keep copies of the VM's disks, and move the VM by difference. */
 bool storage_keeps_copies(const struct settings *settings, const Skein__VmDetail *vm);
+/* The same as a check, which names the setting. `vm` must not be NULL. */
+int storage_check_keeps_copies(const struct settings *settings, const Skein__VmDetail *vm,
+                               struct err *err);
 
 /* Returns true if storage.unlocked or an admin's exception lets the VM migrate without locks. */
 bool storage_allows_migration_without_locks(const struct settings *settings,

@@ -17,6 +17,8 @@ int storage_check_settings_allow_migration(const struct step *s, const struct ad
                                            const struct plan_move *move, const Skein__VmDetail *vm,
                                            struct err *err)
 {
+    if (move->type == PLAN_PREPARE_COPY && vm != NULL)
+        return storage_check_keeps_copies(s->conf->settings, vm, err);
     if (move->type != PLAN_MIGRATE)
         return 0;
     bool is_start_plan = work_kind_of(body) == WORK_START;

@@ -152,7 +152,7 @@ static int read_type(const struct place *at, struct plan_move *m, struct err *er
 {
     static const enum plan_action_type types[] = {PLAN_MIGRATE, PLAN_START,        PLAN_SHUTDOWN,
                                                   PLAN_SUSPEND, PLAN_COPY_STORAGE, PLAN_STANDBY,
-                                                  PLAN_WAKE};
+                                                  PLAN_WAKE,    PLAN_PREPARE_COPY};
 
     const char *type = json_string_value(json_object_get(at->object, "type"));
     if (type == NULL)
@@ -193,7 +193,8 @@ static int read_move(const struct place *at, unsigned step, struct plan_move *m,
         read_map(&parameters, m, err) < 0 || get_object(at, "estimate", &estimate, err) < 0 ||
         read_estimate(&estimate, m, err) < 0)
         return -(int)err->code;
-    if ((m->type == PLAN_COPY_STORAGE) != (m->how.mode == MIGRATE_STORAGE))
+    if ((m->type == PLAN_COPY_STORAGE) != (m->how.mode == MIGRATE_STORAGE) ||
+        (m->type == PLAN_PREPARE_COPY) != (m->how.mode == MIGRATE_PREPARE))
         return err_set(err, ERR_INVALID, "%s: action type %s cannot be used with mode %s", at->path,
                        plan_action_type_name(m->type), migrate_mode_name(m->how.mode));
     return 0;
@@ -313,6 +314,8 @@ static bool is_way_back(const struct plan_move *m)
 static bool is_allowed(const struct plan_body *b, const struct plan_move *m)
 {
     bool restarts = m->definition_digest != NULL;
+    if (m->type == PLAN_PREPARE_COPY)
+        return text_is(b->class, "user") && b->n_moves == 1;
     if (plan_class_is_recovery(b->class))
         return (restarts || m->type == PLAN_WAKE) && m->definition == NULL;
     if (plan_class_is_ha(b->class))
@@ -519,6 +522,9 @@ const char *plan_move_what(const struct plan_move *m)
 bool plan_move_same_subject(const struct plan_move *a, const struct plan_move *b)
 {
     if (plan_move_is_power(a) != plan_move_is_power(b))
+        return false;
+    /* A preparation concerns the VM's copies, so it never claims the VM itself. */
+    if ((a->type == PLAN_PREPARE_COPY) != (b->type == PLAN_PREPARE_COPY))
         return false;
     return plan_move_is_power(a) ? strcmp(a->to, b->to) == 0 : strcmp(a->uuid, b->uuid) == 0;
 }

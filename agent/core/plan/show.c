@@ -268,7 +268,8 @@ static json_t *move_json(const struct plan *p, const struct plan_item *i,
         site_map_write(m->map, o);
     _cleanup_(freep) char *approvers = plan_approvers(p);
     json_object_set_new(o, "approvers", text_json(approvers));
-    if (plan_move_is_power(m) || (i->report != NULL && i->report->holder != NULL))
+    bool has_virsh = !plan_move_is_power(m) && m->type != PLAN_PREPARE_COPY;
+    if (!has_virsh || (i->report != NULL && i->report->holder != NULL))
         json_object_set_new(o, "virsh", json_null()); /* there is none, or it is the manager's */
     else
         json_object_set_new(o, "virsh", virsh_json(m));

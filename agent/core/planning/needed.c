@@ -27,6 +27,8 @@ static bool is_open(const struct plan *p)
 
 static bool is_due(const struct plan_item *item)
 {
+    if (item->move->type == PLAN_PREPARE_COPY) /* it keeps no host awake */
+        return false;
     return item->move->type != PLAN_STANDBY && !plan_action_ended(plan_item_state(item));
 }
 

@@ -107,6 +107,9 @@ static void describe_action(const struct plan *p, const struct plan_move *m, siz
     if (m->type == PLAN_MIGRATE)
         progress_set_for_plan(ret, PROGRESS_RUNNING, p, "%s is migrating from %s to %s%s", m->vm,
                               m->from, m->to, others);
+    else if (m->type == PLAN_PREPARE_COPY)
+        progress_set_for_plan(ret, PROGRESS_RUNNING, p, "%s is receiving a copy of %s from %s",
+                              m->to, m->vm, m->from);
     else if (plan_move_is_power(m))
         progress_set_for_plan(ret, PROGRESS_RUNNING, p, "%s is %s%s", m->to,
                               m->type == PLAN_WAKE ? "waking" : "entering standby", others);

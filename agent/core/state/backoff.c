@@ -52,6 +52,8 @@ static size_t collect(const struct state *st, msec wall, struct ending **ret)
                 continue;
             if (is_postdated(r, wall))
                 continue;
+            if (p->items[k].move->type == PLAN_PREPARE_COPY)
+                continue; /* it must never delay a migration */
             if (text_is(r->cause, CAUSE_HOST_AWAY))
                 continue; /* the failure of a host says nothing about the VM */
             /* Only that policy pauses (arbiter/shutdowns.h), and the VM may still migrate. */
@@ -236,8 +238,9 @@ static void read_for_work(const struct state *st, enum work_kind kind, msec wall
             /* A broken BMC must not stop the migrations that relieve the other hosts. */
             if (!ended || is_postdated(r, wall) || plan_move_is_power(p->items[k].move))
                 continue;
-            /* Neither must guests that ignore a shutdown. */
-            if (text_is(r->cause, CAUSE_SHUTDOWN_IGNORED))
+            /* Neither must guests that ignore a shutdown, or copies in the background. */
+            if (text_is(r->cause, CAUSE_SHUTDOWN_IGNORED) ||
+                p->items[k].move->type == PLAN_PREPARE_COPY)
                 continue;
             if (r->state != FAILED && r->state != NEEDS_OPERATOR) {
                 ret->ended++;

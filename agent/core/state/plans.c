@@ -116,6 +116,11 @@ static int check_asked(const struct state *st, const struct plan *p, const Skein
         return err_set(err, ERR_DENIED,
                        "plan %s does not match the requested disk or the requested pool %s",
                        p->body->id, how->pool);
+    struct migration_choice asked;
+    gate_how(r->parameters, &asked);
+    if ((asked.mode == MIGRATE_PREPARE) != (how->mode == MIGRATE_PREPARE))
+        return err_set(err, ERR_DENIED, "plan %s does not match the request of %s", p->body->id,
+                       r->vote->person);
     return 0;
 }
 

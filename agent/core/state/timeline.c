@@ -148,7 +148,7 @@ Skein__TimelineRecord *timeline_record_of(const struct plan *p, const struct pla
     r->vm = plan_move_is_power(m) ? NULL : label(m->vm);
     r->uuid = label(m->uuid);
     r->host = label(m->from);
-    r->to = m->type == PLAN_MIGRATE ? label(m->to) : NULL;
+    r->to = m->type == PLAN_MIGRATE || m->type == PLAN_PREPARE_COPY ? label(m->to) : NULL;
     bool never_ran = item->permit == NULL && report == NULL;
     r->state = label(never_ran ? plan_state_name(p->state) : plan_action_name(state));
     r->message = never_ran ? label(p->reason) : NULL;

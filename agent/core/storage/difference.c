@@ -1,5 +1,6 @@
 #include "agent/core/storage/difference.h"
 
+#include "agent/core/storage/verbatim.h"
 #include "proto/base/texts.h"
 
 static const char *judge_disk(const Skein__DiskImage *disk)
@@ -43,4 +44,25 @@ const char *difference_find_obstacle(const Skein__VmDetail *vm, const struct mig
     if (vm->overlay_obstacle == NULL)
         return "its host does not send differences";
     return vm->overlay_obstacle[0] != '\0' ? vm->overlay_obstacle : NULL;
+}
+
+int difference_check_preparation(const Skein__VmDetail *vm, struct err *err)
+{
+    const struct migration_choice *how = verbatim_choose_full_copy(vm);
+    const char *name = or_empty(vm->name);
+    size_t n_local = 0;
+    if (vm->pending)
+        return err_set(err, ERR_UNAVAILABLE, "the disks of VM %s are not known yet", name);
+    if (vm->state != SKEIN__VM_STATE__VM_RUNNING)
+        return err_set(err, ERR_INCOMPATIBLE, "VM %s is not running, so it needs no prepared copy",
+                       name);
+    for (size_t i = 0; i < vm->n_disks; i++)
+        n_local += disk_is_copied(vm->disks[i], how);
+    if (n_local == 0)
+        return err_set(err, ERR_INCOMPATIBLE, "VM %s has no local disk", name);
+    const char *obstacle = difference_find_obstacle(vm, how);
+    if (obstacle != NULL)
+        return err_set(err, ERR_INCOMPATIBLE, "a move of VM %s would not use a copy, because %s",
+                       name, obstacle);
+    return 0;
 }

@@ -9,4 +9,7 @@
  * borrowed from the VM. The setting storage.keep_copies is left to the caller. */
 const char *difference_find_obstacle(const Skein__VmDetail *vm, const struct migration_choice *how);
 
+/* Refuses unless a copy that is prepared now would speed up the VM's next move. */
+int difference_check_preparation(const Skein__VmDetail *vm, struct err *err);
+
 #endif

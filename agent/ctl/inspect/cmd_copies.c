@@ -1,8 +1,10 @@
-/* skein copies: lists and deletes the disks that hosts keep of VMs that have left. */
+/* skein copies: lists, prepares and deletes the copies that hosts keep of the disks of VMs. */
 #include <unistd.h>
 
+#include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/inspect/host_files.h"
+#include "agent/ctl/inspect/prepare_copies.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -10,7 +12,9 @@
 struct copies_args {
     struct sign_args sign;
     struct file_selection s;
-    bool deletes;
+    struct wait_args wait;
+    const char *from, *bandwidth;
+    bool deletes, prepares;
 };
 
 static int64_t count_mib(const json_t *copies)
@@ -63,21 +67,54 @@ static int delete_copies(const struct cli *cli, const struct sign_args *sign, js
                    failed, n);
 }
 
+static int prepare(const struct cli *cli, struct copies_args *a, struct err *err)
+{
+    int mib_s = PREPARE_DEFAULT_MIB_S, rc;
+    if (a->deletes)
+        return cli_usage(cli, "--prepare cannot be combined with --delete");
+    if (a->s.vm != NULL && a->from != NULL)
+        return cli_usage(cli, "give either --vm or --from");
+    if ((rc = wait_check(cli, &a->wait)) != 0 || (rc = sign_check(cli, &a->sign)) != 0)
+        return rc;
+    if (args_quantity("--bandwidth", a->bandwidth, UNIT_MIB, 1000000, &mib_s, err) < 0)
+        return cli_usage(cli, "%s", err->msg);
+    if (mib_s <= 0)
+        return cli_usage(cli, "--bandwidth must be at least 1 MiB/s");
+    const struct preparation_request request = {a->s.vm, a->from, a->s.host, (uint32_t)mib_s};
+    return prepare_copies(cli, &request, &a->sign, &a->wait, err);
+}
+
 CLI_COMMAND(
     cmd_copies, struct copies_args, a, (.name = "copies", .formats = CLI_JSON | CLI_WIDE),
-    "usage: skein copies [--host HOST] [--vm VM] [--delete] [options]\n\n"
+    "usage: skein copies [--host HOST] [--vm VM] [--delete] [options]\n"
+    "       skein copies --prepare [--vm VM | --from HOST] [--host HOST] [--bandwidth MIB]\n"
+    "                    [--wait[=SECONDS]] [options]\n\n"
     "List the disks that hosts keep of VMs that have left, so that a move back sends only what\n"
     "has changed. A kept copy never holds data that a VM needs, and Skein deletes it when its\n"
-    "space is needed. To keep none, run: skein config set storage.keep_copies off\n\n",
-    OPTION("--host HOST", a.s.host, "only the copies on this host"),
+    "space is needed. To keep none, run: skein config set storage.keep_copies off\n\n"
+    "--prepare makes such copies in the background, so that a first move is fast too. It selects\n"
+    "all running VMs with local disks, and the host to which each would move. The VMs are not\n"
+    "touched, and any migration goes first. Run it again to bring the copies up to date.\n\n",
+    OPTION("--host HOST", a.s.host,
+           "only the copies on this host; with --prepare, their destination"),
     OPTION("--vm VM", a.s.vm, "only the copies of this VM (name or UUID)"),
     OPTION("--delete", a.deletes, "delete the listed copies (operator or admin role)"),
+    OPTION("--prepare", a.prepares, "make or update copies (operator or admin role)"),
+    OPTION("--from HOST", a.from, "prepare only the VMs that run on this host"),
+    OPTION("--bandwidth MIB", a.bandwidth, "read and send at most MIB MiB/s (default: 25)"),
+    OPTION_MAYBE("--wait[=SECONDS]", a.wait.given, a.wait.seconds,
+                 "wait until the copies are prepared, at most SECONDS"),
     SIGNING_OPTIONS(a.sign),
     EXAMPLES("  skein copies\n"
+             "  skein copies --prepare --from hv2\n"
              "  skein copies --vm web1 --delete\n"))
 {
     _cleanup_json_ json_t *doc = NULL;
     int rc;
+    if (a.prepares)
+        return prepare(cli, &a, err);
+    if (a.from != NULL || a.bandwidth != NULL || a.wait.given)
+        return cli_usage(cli, "--from, --bandwidth and --wait require --prepare");
     if (a.deletes && (rc = sign_check(cli, &a.sign)) != 0)
         return rc;
     if (a.deletes && !a.sign.yes && !isatty(STDIN_FILENO))

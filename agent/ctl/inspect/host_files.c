@@ -35,8 +35,8 @@ static int check_name(const struct cli *cli, const char *route, const char *list
                    name, route + strlen("/v1/"), noun);
 }
 
-/* A misspelt name must not look like a site, host or VM without files. */
-static int check_selection(const struct cli *cli, const struct file_selection *s, struct err *err)
+int host_files_check_selection(const struct cli *cli, const struct file_selection *s,
+                               struct err *err)
 {
     if (check_name(cli, "/v1/status", "sites", "site", s->site, err) < 0 ||
         check_name(cli, "/v1/hosts", "hosts", "host", s->host, err) < 0)
@@ -53,7 +53,9 @@ int host_files_fetch(const struct cli *cli, const char *list, const struct file_
     json_t *selected = json_pack("{s:o, s:b}", list, select_files(json_object_get(doc, list), s),
                                  "partial", json_is_true(json_object_get(doc, "partial")));
     *ret = selected;
-    return json_array_size(json_object_get(selected, list)) == 0 ? check_selection(cli, s, err) : 0;
+    return json_array_size(json_object_get(selected, list)) == 0
+               ? host_files_check_selection(cli, s, err)
+               : 0;
 }
 
 void host_files_delete(const struct cli *cli, const struct signer *signer, json_t *file,

@@ -9,6 +9,10 @@ struct file_selection {
     const char *site, *host, *vm;
 };
 
+/* A misspelt name must not look like a site, host or VM without files. */
+int host_files_check_selection(const struct cli *cli, const struct file_selection *s,
+                               struct err *err);
+
 /* Fetches the document, and reduces its member `list` to the selected files. A misspelt name is an
  * error. */
 int host_files_fetch(const struct cli *cli, const char *list, const struct file_selection *s,

@@ -193,7 +193,8 @@ static void print_moves(FILE *to, const json_t *status)
         if (i >= MOVES_LINES)
             continue;
         _cleanup_(freep) char *action = text_action(move, 0);
-        fprintf(to, "  %s  %s", action, text_or(move, "state", "?"));
+        fprintf(to, "  %s%s  %s", json_path_equals(move, "type", "prepare-copy") ? "prepare-copy " : "",
+                action, text_or(move, "state", "?"));
         if (number_at(move, "percent") != QUANTITY_UNKNOWN)
             fprintf(to, "  %lld %%", (long long)number_at(move, "percent"));
         if (number_at(move, "eta_ms") != QUANTITY_UNKNOWN)

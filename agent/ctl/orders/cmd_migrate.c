@@ -70,6 +70,8 @@ static int how_read(const struct how_args *a, struct migration_choice *c, struct
         .xbzrle = a->xbzrle, .plain = a->plain || a->rdma, .rdma = a->rdma};
     if (a->mode != NULL && !migrate_mode_find(a->mode, &c->mode))
         return err_set(err, ERR_INVALID, "--mode: \"%s\" is not a migration mode", a->mode);
+    if (c->mode == MIGRATE_PREPARE)
+        return err_set(err, ERR_INVALID, "to prepare a copy, run: skein copies --prepare");
     c->auto_converge =
         !a->steady && c->mode != MIGRATE_OFFLINE && c->mode != MIGRATE_POSTCOPY_AFTER_PRECOPY;
     if (a->copies)

@@ -47,6 +47,9 @@ static char *describe_file_transfers(const json_t *action)
     }
     if (json_array_size(files) == 0)
         return xstrdup("");
+    if (json_path_equals(action, "type", "prepare-copy"))
+        return xasprintf("reads %s of disk data, and sends what %s does not have yet",
+                         MIB_TEXT(mib), text_or(action, "to", "?"));
     if (keeps_copy)
         buf_addf(&spare, "; %s keeps a private copy for a later move",
                  text_or(action, "from", "?"));

@@ -106,8 +106,8 @@ static FILE *output(const struct self_approval *a)
     return a->cli->format == CLI_JSON ? stderr : stdout;
 }
 
-static int post_vote(const struct self_approval *a, const json_t *doc, const char *digest,
-                     bool approve, msec needed, struct err *err)
+int self_approval_vote(const struct self_approval *a, const json_t *doc, const char *digest,
+                       bool approve, msec needed, struct err *err)
 {
     _cleanup_json_ json_t *answer = NULL;
     _cleanup_(freep) char *path =
@@ -189,7 +189,7 @@ bool self_approve_for_hosts(struct self_approval *a, const char *id, const char 
                  !confirm("This plan also involves other hosts. Run it?"))
             rc = err_set(&err, ERR_CANCELLED, "you did not confirm the plan");
         else
-            rc = post_vote(a, doc, digest, true, needed, &err);
+            rc = self_approval_vote(a, doc, digest, true, needed, &err);
     }
     if (rc < 0 && wait_is_outage(&err))
         return false;
@@ -223,11 +223,11 @@ int self_approve_request(struct self_approval *a, const json_t *answer,
     fflush(stdout);
     msec needed = plan_announce_approval(output(a), doc, a->signer, &a->announced);
     if (a->ask && !confirm("Run plan %s as %s?", id, sign_name(a->signer))) {
-        if (post_vote(a, doc, digest, false, 0, &err) == 0)
+        if (self_approval_vote(a, doc, digest, false, 0, &err) == 0)
             err_set(&err, ERR_CANCELLED, "plan %s was cancelled, and nothing was changed", id);
         return cli_failed(&err);
     }
-    if (plan_awaits_approval(doc) && post_vote(a, doc, digest, true, needed, &err) < 0) {
+    if (plan_awaits_approval(doc) && self_approval_vote(a, doc, digest, true, needed, &err) < 0) {
         report_refusal(id, &err);
         if (!wait->given)
             return 0;

@@ -255,13 +255,23 @@ static int call_examine(struct hypervisor *hv, const struct hv_move *move, struc
 }
 
 /* Also seals this host's migration address, which skein-hostd on the source verifies. */
+static int call_prepare_copy(struct hypervisor *hv, const struct hv_job *job,
+                             const struct hv_move *move, struct hv_result *ret)
+{
+    if (hv->ops->prepare_copy == NULL)
+        return err_set(&ret->err, ERR_UNSUPPORTED, "this hypervisor keeps no copies of disks");
+    return hv->ops->prepare_copy(hv, job->kind, move, job->vm, &ret->stats, &ret->err);
+}
+
 static int call_admit(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret)
 {
     _cleanup_(identity_freep) struct identity *identity = NULL;
     struct err err;
     if (job->vm == NULL)
         return err_set(&ret->err, ERR_INVALID, "the request does not describe the incoming VM");
-    int rc = hv->ops->admit(hv, &job->move, job->vm, &ret->err);
+    int rc = job->move.how.mode == MIGRATE_PREPARE
+                 ? call_prepare_copy(hv, job, &job->move, ret)
+                 : hv->ops->admit(hv, &job->move, job->vm, &ret->err);
     if (rc < 0 || job->move.starts || !hv->is_local_libvirt)
         return rc;
     if (identity_load(LIBVIRT_CLIENT_CERTIFICATE, LIBVIRT_CLIENT_KEY, NULL, NULL, &identity, &err) <
@@ -297,6 +307,10 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
     with_files.files = job->files;
     const struct hv_move *move = &with_files;
     struct err *err = &ret->err;
+    /* A preparation must neither migrate the VM, nor tune or abort a job of libvirt on it. */
+    bool would_touch_vm = job->kind == HV_MIGRATE || job->kind == HV_TUNE || job->kind == HV_ABORT;
+    if (would_touch_vm && move->how.mode == MIGRATE_PREPARE)
+        return call_prepare_copy(hv, job, move, ret);
     switch (job->kind) {
     case HV_OBSERVE:
         if (job->sensors != NULL && hv->sensors != NULL)

@@ -90,6 +90,9 @@ struct hypervisor_ops {
     int (*tune)(struct hypervisor *hv, const struct hv_move *move, struct err *err);
     int (*postcopy)(struct hypervisor *hv, const char *uuid, struct err *err);
     int (*abort)(struct hypervisor *hv, const char *uuid, struct err *err);
+    /* HV_ADMIT, HV_MIGRATE, HV_TUNE and HV_ABORT in the mode MIGRATE_PREPARE. May be NULL. */
+    int (*prepare_copy)(struct hypervisor *hv, enum hv_kind kind, const struct hv_move *move,
+                        const Skein__VmDetail *vm, struct hv_stats *ret, struct err *err);
     int (*tidy)(struct hypervisor *hv, const char *uuid, struct err *err);
     int (*resume)(struct hypervisor *hv, const char *uuid, struct err *err);
     int (*shutdown)(struct hypervisor *hv, const struct hv_move *move, struct err *err);

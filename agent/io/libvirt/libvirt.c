@@ -598,6 +598,7 @@ const struct hypervisor_ops hypervisor_libvirt_ops = {
     .tune = libvirt_tune,
     .postcopy = libvirt_postcopy,
     .abort = libvirt_abort,
+    .prepare_copy = libvirt_prepare_copy,
     .tidy = libvirt_tidy,
     .transfer = libvirt_transfer,
     .prove = libvirt_prove,

@@ -42,6 +42,7 @@ struct libvirt_uploads {
     uint64_t sent_bytes;
     msec began;           /* monotonic; 0: not yet */
     uint32_t limit_mib_s; /* 0: none */
+    bool limits_reading;  /* the limit applies to what is compared, and not only to what is sent */
     int64_t next_ns;      /* monotonic; when the limit allows more data */
 
     Skein__CopyStage stage;  /* of which a proof is needed (storage/disks_proof.h) */
@@ -53,6 +54,7 @@ struct libvirt_uploads {
 struct libvirt_move {
     struct libvirt_move *next;
     const char *uuid;
+    bool only_prepares;    /* a copy, so the VM does not count as migrating */
     bool cancelled;        /* asked for; the migration may not have begun */
     bool completed;        /* libvirt told the job's end: */
     struct hv_stats stats; /* as it said */
@@ -165,6 +167,9 @@ int libvirt_peer_begin(struct libvirt *lv, const char *host, const char *key,
 /* Like ASK, for the files of a move. It connects to the destination's migration address. */
 int libvirt_peer_begin_for_files(struct libvirt *lv, const struct hv_move *move, const char *key,
                                  struct libvirt_peer *ret, struct err *err);
+/* Returns an error if that connection would have to bypass the migration network. */
+int libvirt_peer_check_for_files(const struct libvirt *lv, const struct hv_move *move,
+                                 struct err *err);
 void libvirt_peer_end(struct libvirt_peer *peer);
 
 /* Adds all that only both hosts together can say: what runs on the VM's disks, and what the other
@@ -222,6 +227,8 @@ int libvirt_progress(struct hypervisor *hv, const char *uuid, struct hv_progress
 int libvirt_tune(struct hypervisor *hv, const struct hv_move *move, struct err *err);
 int libvirt_postcopy(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_abort(struct hypervisor *hv, const char *uuid, struct err *err);
+int libvirt_prepare_copy(struct hypervisor *hv, enum hv_kind kind, const struct hv_move *move,
+                         const Skein__VmDetail *vm, struct hv_stats *ret, struct err *err);
 /* Returns the running HV_MIGRATE of this VM, or NULL. Requires lv->lock. */
 struct libvirt_move *libvirt_find_move(struct libvirt *lv, const char *uuid);
 /* Has the running HV_MIGRATE of this VM been aborted? */

@@ -209,7 +209,8 @@ enum plan_action_type {
     PLAN_RESUME,
     PLAN_COPY_STORAGE,
     PLAN_STANDBY,
-    PLAN_WAKE
+    PLAN_WAKE,
+    PLAN_PREPARE_COPY /* the VM stays on `from`, and `to` gets kept copies of its disks */
 };
 
 /* Another host an action might have chosen, all other actions as they are. */

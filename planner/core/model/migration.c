@@ -35,6 +35,8 @@ static const char *const features[] = {
 static const char no_memory[] = "an offline migration does not transfer memory";
 static const char no_move[] = "moving a disk to another pool does not transfer memory";
 static const char one_disk[] = "moving a disk to another pool always copies the whole disk";
+static const char no_prepared_memory[] = "preparing a copy does not transfer memory";
+static const char all_disks[] = "preparing a copy always reads all local disks";
 static const char no_multifd[] = "QEMU does not support post-copy over parallel connections";
 static const char no_rdma[] = "QEMU supports only plain pre-copy on one connection over RDMA";
 static const char tcp_only[] = "QEMU copies disks over TCP only";
@@ -51,6 +53,13 @@ static const struct {
     {MIGRATION_STORAGE, MIGRATION_PARALLEL, no_move},
     {MIGRATION_STORAGE, MIGRATION_STORAGE_ALL, one_disk},
     {MIGRATION_STORAGE, MIGRATION_STORAGE_INCREMENTAL, one_disk},
+    {MIGRATION_PREPARE, MIGRATION_AUTO_CONVERGE, no_prepared_memory},
+    {MIGRATION_PREPARE, MIGRATION_XBZRLE, no_prepared_memory},
+    {MIGRATION_PREPARE, MIGRATION_PARALLEL, no_prepared_memory},
+    {MIGRATION_PREPARE, MIGRATION_ZSTD, no_prepared_memory},
+    {MIGRATION_PREPARE, MIGRATION_RDMA, no_prepared_memory},
+    {MIGRATION_PREPARE, MIGRATION_STORAGE_ALL, all_disks},
+    {MIGRATION_PREPARE, MIGRATION_STORAGE_INCREMENTAL, all_disks},
     {MIGRATION_POSTCOPY, MIGRATION_PARALLEL, no_multifd},
     {MIGRATION_POSTCOPY_AFTER_PRECOPY, MIGRATION_PARALLEL, no_multifd},
     {MIGRATION_POSTCOPY, MIGRATION_STORAGE_ALL, no_mirror},
@@ -199,6 +208,18 @@ static int check_pool(const struct migration_choice *c, struct err *err)
     return 0;
 }
 
+static int check_preparation(const struct migration_choice *c, struct err *err)
+{
+    if (c->bandwidth_mib_s == 0)
+        return err_set(err, ERR_INVALID, "preparing a copy requires a bandwidth limit");
+    if (c->plain || c->between_sites)
+        return err_set(err, ERR_UNSUPPORTED, "a copy is prepared only over TLS, and within a site");
+    if (c->deadline_s > 0 || c->accepted != 0)
+        return err_set(err, ERR_UNSUPPORTED,
+                       "preparing a copy supports neither a deadline nor accepted losses");
+    return 0;
+}
+
 int migration_check(const struct migration_choice *c, struct err *err)
 {
     unsigned set = features_of(c);
@@ -231,7 +252,7 @@ int migration_check(const struct migration_choice *c, struct err *err)
                 return err_set(err, ERR_UNSUPPORTED, "%s cannot be combined with %s: %s",
                                features[a], features[b], why);
         }
-    return 0;
+    return c->mode == MIGRATE_PREPARE ? check_preparation(c, err) : 0;
 }
 
 enum inventory_mode migration_inventory_mode(const struct migration_choice *c)

@@ -18,7 +18,8 @@
     X(POSTCOPY, "postcopy") /* pre-copy first, switched when it does not converge */               \
     X(POSTCOPY_AFTER_PRECOPY, "postcopy-after-precopy") /* switched after the first round */       \
     X(OFFLINE, "offline") /* a shut-off VM: no memory is transferred */                            \
-    X(STORAGE, "storage") /* the VM stays, one of its disks goes to another pool of its host */
+    X(STORAGE, "storage") /* the VM stays, one of its disks goes to another pool of its host */    \
+    X(PREPARE, "prepare") /* the VM stays, and the destination gets kept copies of its disks */
 
 enum migrate_mode {
 
@@ -102,6 +103,7 @@ struct migration_choice {
     X(POSTCOPY_AFTER_PRECOPY, "post-copy after pre-copy")                                          \
     X(OFFLINE, "offline")                                                                          \
     X(STORAGE, "storage alone")                                                                    \
+    X(PREPARE, "preparing a copy")                                                                 \
     X(AUTO_CONVERGE, "auto-converge")                                                              \
     X(XBZRLE, "xbzrle")                                                                            \
     X(PARALLEL, "parallel connections (multifd)")                                                  \

@@ -4,8 +4,9 @@
 #include "planner/core/plan/plan_doc.h"
 #include "proto/base/util.h"
 
-static const char *const type_names[] = {"migrate", "start",        "shutdown", "suspend",
-                                         "resume",  "copy-storage", "standby",  "wake"};
+static const char *const type_names[] = {"migrate", "start",  "shutdown",
+                                         "suspend", "resume", "copy-storage",
+                                         "standby", "wake",   "prepare-copy"};
 
 const char *plan_action_type_name(enum plan_action_type t)
 {

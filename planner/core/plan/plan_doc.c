@@ -106,6 +106,18 @@ static void put_files(json_t *o, const struct model *m, const struct planner_act
     }
 }
 
+static void put_prepared_files(json_t *o, const struct model *m, const struct planner_action *a)
+{
+    const struct model_vm *vm = &m->vms[a->vm];
+    for (const struct model_file *file = vm->files; file < vm->files + vm->n_files; file++)
+        if (file->by_difference == TRI_YES)
+            append(json_put_array(o, "files"),
+                   json_pack("{s:o, s:o, s:I, s:b, s:I}", "disk", words(file->disk), "path",
+                             words(file->path), "mib", (json_int_t)file->mib, "deleted", false,
+                             "unchanged_mib",
+                             (json_int_t)kept_copies_file_mib(file, &m->hosts[a->to])));
+}
+
 /* Agents refuse a whole plan if one estimate is larger. */
 #define ESTIMATE_MAX_MS ((int64_t)30 * 86400000)
 
@@ -150,6 +162,10 @@ static void put_vm(json_t *o, const struct model *m, const struct planner_action
     if (a->type == PLAN_COPY_STORAGE) { /* a disk's copy needs none of a migration's limits */
         put(o, "parameters", json_pack("{s:s}", "mode", migrate_mode_name(a->how.mode)));
         migration_write(&a->how, json_object_get(o, "parameters"));
+    }
+    if (a->type == PLAN_PREPARE_COPY) {
+        put(o, "parameters", migration_request(&a->how));
+        put_prepared_files(o, m, a);
     }
     put_files(o, m, a);
     if (a->type == PLAN_MIGRATE && side_effects_ejected_drive(&m->vms[a->vm]) != NULL)
@@ -425,7 +441,8 @@ static int read_names(const struct reading *r, const json_t *o, struct plan_acti
 {
     bool host_only = a->type == PLAN_STANDBY || a->type == PLAN_WAKE;
     bool moves = a->type == PLAN_MIGRATE || a->type == PLAN_COPY_STORAGE ||
-                 a->type == PLAN_SHUTDOWN || a->type == PLAN_SUSPEND;
+                 a->type == PLAN_SHUTDOWN || a->type == PLAN_SUSPEND ||
+                 a->type == PLAN_PREPARE_COPY;
     if (get_text(r, o, "id", true, &a->id) < 0 || get_text(r, o, "vm", !host_only, &a->vm) < 0 ||
         get_text(r, o, "uuid", false, &a->uuid) < 0 ||
         get_text(r, o, "from", moves, &a->from) < 0 || get_text(r, o, "to", moves, &a->to) < 0 ||
@@ -450,7 +467,8 @@ static int read_action(struct reading *r, const json_t *o, struct plan_action *a
     rc = read_names(r, o, a);
     const json_t *parameters = json_object_get(o, "parameters");
     const json_t *estimate = json_object_get(o, "estimate");
-    bool wanted = a->type == PLAN_MIGRATE || a->type == PLAN_COPY_STORAGE;
+    bool wanted =
+        a->type == PLAN_MIGRATE || a->type == PLAN_COPY_STORAGE || a->type == PLAN_PREPARE_COPY;
     if (rc == 0 && wanted && parameters == NULL)
         rc = bad(r, "parameters", "is missing");
     if (rc == 0 && wanted)

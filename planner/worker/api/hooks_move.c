@@ -217,7 +217,7 @@ static void l_choose_mode(lua_State *L, struct migration_choice *p)
     lua_pop(L, 1);
     if (lua_getfield(L, -1, "mode") != LUA_TNIL &&
         (!migrate_mode_find(l_word(L, "mode"), &mode) || mode == MIGRATE_OFFLINE ||
-         mode == MIGRATE_STORAGE))
+         mode == MIGRATE_STORAGE || mode == MIGRATE_PREPARE))
         luaL_error(
             L, "migration: mode must be \"precopy\", \"postcopy\" or \"postcopy-after-precopy\"");
     lua_pop(L, 1);

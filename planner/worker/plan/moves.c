@@ -3,6 +3,7 @@
 
 #include "planner/core/constraints/fit_defects.h"
 #include "planner/core/constraints/side_effects.h"
+#include "planner/core/model/kept_copies.h"
 #include "planner/core/plan/predict.h"
 #include "planner/core/wake.h"
 #include "planner/worker/plan/planning_priv.h"
@@ -113,6 +114,42 @@ static int move_disk(const struct named_moves *x, json_t **ret, struct err *err)
     struct planner_action copy = {
         .type = PLAN_COPY_STORAGE, .vm = at.vm, .from = at.to, .to = at.to, .how = x->how};
     snprintf(copy.reason, sizeof copy.reason, "disk %s goes to pool %s", x->how.disks, x->how.pool);
+    return fixed_plan(x->p, x->model, &copy, 1, ret, err);
+}
+
+/* ---- preparing a copy ---- */
+
+/* Returns why the host cannot get a copy, or NULL. The caller frees the text. */
+static char *preparation_obstacle(const struct model *m, struct planner_move at)
+{
+    const struct model_vm *vm = &m->vms[at.vm];
+    const struct model_host *to = &m->hosts[at.to];
+    struct fit_refusal why;
+    if (vm->host == MODEL_NONE || vm->host == at.to || vm->in_flight)
+        return xasprintf("VM %s is on %s, or is being migrated", vm_label(vm), to->name);
+    if (m->hosts[vm->host].site != to->site)
+        return xasprintf("%s is in another site, to which disks are always sent in full", to->name);
+    /* A copy is useless on a host to which the VM cannot move. */
+    if (fit_compatible(m, at.vm, at.to, true, &why) != FIT_OK)
+        return fit_sentence(fit_code_name(why.code), &why);
+    return NULL;
+}
+
+static int prepare_copy(const struct named_moves *x, json_t **ret, struct err *err)
+{
+    const struct planner_move at = x->moves[0];
+    const struct model_vm *vm = &x->model->vms[at.vm];
+    _cleanup_(freep) char *obstacle = preparation_obstacle(x->model, at);
+    if (obstacle != NULL) {
+        *ret = planning_make_result_without_plan(obstacle);
+        return 0;
+    }
+    struct planner_action copy = {
+        .type = PLAN_PREPARE_COPY, .vm = at.vm, .from = vm->host, .to = at.to, .how = x->how};
+    int64_t mib = MAX(vm->local_disk_mib, (int64_t)0);
+    copy.estimate.mib = mib - MIN(kept_copies_vm_mib(vm, &x->model->hosts[at.to]), mib);
+    copy.estimate.ms = sat_mul(mib, 1000) / x->how.bandwidth_mib_s; /* it also limits the reading */
+    snprintf(copy.reason, sizeof copy.reason, "requested by a user");
     return fixed_plan(x->p, x->model, &copy, 1, ret, err);
 }
 
@@ -291,6 +328,8 @@ int planning_handle_migration_request(const struct planning *p, json_t **ret, st
         return -(int)err->code;
     if (x.how.mode == MIGRATE_STORAGE)
         return move_disk(&x, ret, err);
+    if (x.how.mode == MIGRATE_PREPARE)
+        return prepare_copy(&x, ret, err);
     /* A user has named these destinations, so they may be in any site. */
     for (int i = 0; i < x.n; i++)
         x.model->vms[x.moves[i].vm].reach = REACH_ANY_SITE;

@@ -20,7 +20,7 @@
 #define ACL_ATTRIBUTE "system.posix_acl_access"
 
 /* It takes the place of the qcow2 header, the LUKS header or the partition table. */
-static const char notice[512] =
+static const char notice[KEPT_COPIES_NOTICE_BYTES] =
     "This is not a disk image. Skein keeps it to speed up a later migration (see skein copies).\n";
 
 /* ---- names ---- */
@@ -168,6 +168,30 @@ int kept_copies_add(const char *disk, const char *uuid, struct err *err)
     if (directory < 0 || fsync(directory) < 0 || disable(path) < 0)
         unlink(path);
     return 0;
+}
+
+int kept_copies_create(const char *disk, const char *uuid, char **ret_path, struct err *err)
+{
+    struct stat st;
+    _cleanup_(freep) char *path = kept_copies_format_path(disk, uuid, SUFFIX);
+    if (kept_copies_make_directory(disk, err) < 0)
+        return -(int)err->code;
+    /* A backup tool may have linked the file, and its other name must not change. */
+    if (lstat(path, &st) == 0 && (!S_ISREG(st.st_mode) || st.st_nlink != 1))
+        unlink(path);
+    _cleanup_(closep) int fd =
+        open(path, O_RDONLY | O_CLOEXEC | O_CREAT | O_NOFOLLOW, PRIVATE_MODE);
+    if (fd < 0 || disable(path) < 0)
+        return err_set(err, ERR_IO, "cannot be created: %s", strerror(errno));
+    *ret_path = TAKE_PTR(path);
+    return 0;
+}
+
+uint64_t kept_copies_measure(const char *disk, const char *uuid)
+{
+    struct stat st;
+    _cleanup_(freep) char *path = kept_copies_format_path(disk, uuid, SUFFIX);
+    return lstat(path, &st) == 0 ? (uint64_t)st.st_blocks * S_BLKSIZE : 0;
 }
 
 /* Returns -1 with errno set. */

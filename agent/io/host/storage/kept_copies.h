@@ -14,6 +14,7 @@
 #include "proto/base/units.h"
 
 #define KEPT_COPIES_DIRECTORY ".skein-copies"
+#define KEPT_COPIES_NOTICE_BYTES 512
 
 struct kept_copy {
     char path[1024];
@@ -46,6 +47,11 @@ int kept_copies_make_directory(const char *disk, struct err *err);
 bool kept_copies_can_add(const char *disk, const char *uuid);
 /* Turns a disk that nothing uses into the VM's kept copy. After a failure, it is where it was. */
 int kept_copies_add(const char *disk, const char *uuid, struct err *err);
+/* Makes sure that the VM has a kept copy of this disk, which may consist of the notice alone. The
+ * caller frees *ret_path. */
+int kept_copies_create(const char *disk, const char *uuid, char **ret_path, struct err *err);
+/* Returns the space that the VM's kept copy of this disk occupies, or 0. */
+uint64_t kept_copies_measure(const char *disk, const char *uuid);
 /* Replaces the empty file at the disk's path with the VM's kept copy, which gets the owner, mode
  * and ACL of that file. Without a usable copy, the file stays empty. */
 void kept_copies_take(const char *disk, const char *uuid);

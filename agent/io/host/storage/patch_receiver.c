@@ -23,6 +23,7 @@ struct receiver {
     struct receiver *next;
     struct file_record file; /* the path and the UUID never change */
     char *spool;
+    bool is_kept; /* the file is a kept copy, and no VM is arriving */
 
     /* The lock guards these. */
     bool is_running, is_stopping;
@@ -77,8 +78,6 @@ static int open_part(struct receiver *r, unsigned part, struct err *err)
 static int open_spool(struct receiver *r, struct err *err)
 {
     _cleanup_(freep) char *sums = xasprintf("%s/" PATCH_SUMS, r->spool);
-    if (kept_copies_make_directory(r->file.path, err) < 0)
-        return -(int)err->code;
     if (!remove_spool(r->spool) || mkdir(r->spool, S_IRWXU) < 0)
         return err_set(err, ERR_IO, "cannot create %s: %s", r->spool, strerror(errno));
     for (unsigned part = 0; part < PATCH_PARTS; part++)
@@ -96,7 +95,12 @@ static int check_wanted(const struct receiver *r, struct err *err)
     pthread_mutex_lock(&lock);
     bool is_wanted = !r->is_stopping && clock_mono() - r->polled_at < ABANDONED_MS;
     pthread_mutex_unlock(&lock);
-    return is_wanted ? 0 : err_set(err, ERR_CANCELLED, "was abandoned by its source");
+    if (!is_wanted)
+        return err_set(err, ERR_CANCELLED, "was abandoned by its source");
+    /* Its space is needed, and is freed only when the file is closed. */
+    if (r->is_kept && access(r->file.path, F_OK) < 0)
+        return err_set(err, ERR_CANCELLED, "was deleted");
+    return 0;
 }
 
 /* Returns 1 if the next record has arrived completely, and 0 if not. */
@@ -117,17 +121,33 @@ static int read_record(struct receiver *r, struct patch_record *ret, void *data,
     return 1;
 }
 
+/* With data NULL, the range becomes zeros. */
+static int write_range(struct receiver *r, const struct patch_record *record, const char *data,
+                       struct err *err)
+{
+    uint64_t skipped = 0;
+    if (r->is_kept && record->offset < KEPT_COPIES_NOTICE_BYTES) {
+        skipped = KEPT_COPIES_NOTICE_BYTES - record->offset;
+        if (skipped >= record->length)
+            return 0;
+    }
+    return patch_target_write(r->target, record->offset + skipped, record->length - skipped,
+                              data != NULL ? data + skipped : NULL, err);
+}
+
 static int apply_record(struct receiver *r, const struct patch_record *record, const void *data,
                         struct err *err)
 {
+    /* The space that a kept copy occupies shows how much of it has arrived. */
+    bool allocates = record->kind == PATCH_ALLOCATE && !r->is_kept;
     switch (record->kind) {
     case PATCH_RESIZE:
     case PATCH_ALLOCATE:
-        return patch_target_resize(r->target, record->length, record->kind == PATCH_ALLOCATE, err);
+        return patch_target_resize(r->target, record->length, allocates, err);
     case PATCH_DATA:
-        return patch_target_write(r->target, record->offset, record->length, data, err);
+        return write_range(r, record, data, err);
     case PATCH_ZERO:
-        return patch_target_write(r->target, record->offset, record->length, NULL, err);
+        return write_range(r, record, NULL, err);
     case PATCH_END_OF_PART:
         if (patch_target_read_back(r->target, err) < 0 || empty_part(r, r->part, err) < 0)
             return -(int)err->code;
@@ -214,11 +234,12 @@ static void receiver_free(struct receiver *r)
     free(r);
 }
 
-int patch_receiver_start(const char *path, const char *uuid, struct err *err)
+static int start(const char *disk, const char *path, const char *uuid, struct err *err)
 {
     pthread_t thread;
     struct receiver *r = xcalloc(1, sizeof *r);
-    r->spool = kept_copies_format_path(path, uuid, PATCH_SPOOL_SUFFIX);
+    r->spool = kept_copies_format_path(disk, uuid, PATCH_SPOOL_SUFFIX);
+    r->is_kept = strcmp(path, disk) != 0;
     r->part_fd = -1;
     r->is_running = true;
     r->polled_at = clock_mono();
@@ -239,6 +260,30 @@ int patch_receiver_start(const char *path, const char *uuid, struct err *err)
     receivers = r;
     pthread_mutex_unlock(&lock);
     return 0;
+}
+
+int patch_receiver_start(const char *path, const char *uuid, struct err *err)
+{
+    if (kept_copies_make_directory(path, err) < 0)
+        return -(int)err->code;
+    return start(path, path, uuid, err);
+}
+
+int patch_receiver_start_kept(const char *disk, const char *uuid, struct err *err)
+{
+    _cleanup_(freep) char *path = NULL;
+    if (kept_copies_create(disk, uuid, &path, err) < 0)
+        return -(int)err->code;
+    return start(disk, path, uuid, err);
+}
+
+void patch_receiver_renew_kept(const char *uuid)
+{
+    pthread_mutex_lock(&lock);
+    for (struct receiver *r = receivers; r != NULL; r = r->next)
+        if (r->is_kept && strcmp(r->file.uuid, uuid) == 0)
+            r->polled_at = clock_mono();
+    pthread_mutex_unlock(&lock);
 }
 
 int patch_receiver_stop(const char *uuid, struct err *err)
@@ -278,11 +323,11 @@ int patch_receiver_poll(const char *path, struct err *err)
 
 bool patch_receiver_is_active(const char *uuid)
 {
+    bool found = false;
     pthread_mutex_lock(&lock);
-    bool found = is_running(uuid);
     for (const struct receiver *r = receivers; r != NULL; r = r->next)
-        if (strcmp(r->file.uuid, uuid) == 0 && r->failure.code == ERR_OK)
-            found = found || clock_mono() - r->ended_at < MIGRATION_DUE_MS;
+        if (!r->is_kept && strcmp(r->file.uuid, uuid) == 0 && r->failure.code == ERR_OK)
+            found = found || r->is_running || clock_mono() - r->ended_at < MIGRATION_DUE_MS;
     pthread_mutex_unlock(&lock);
     return found;
 }

@@ -47,6 +47,23 @@ void file_copy_set_comparing(const struct file_copy *c, bool is_comparing)
     pthread_mutex_unlock(&c->lv->lock);
 }
 
+/* Returns how long the bandwidth limit delays the data after these bytes. Requires the lock. */
+static int64_t charge_ns(struct libvirt_uploads *files, size_t bytes)
+{
+    if (files->limit_mib_s == 0)
+        return 0;
+    int64_t now_ns = clock_mono() * 1000000;
+    int64_t takes_ns = (int64_t)bytes * 1000000000 / ((int64_t)files->limit_mib_s << 20);
+    files->next_ns = MAX(files->next_ns, now_ns - BURST_NS) + takes_ns;
+    return files->next_ns - now_ns;
+}
+
+static void sleep_ns(int64_t ns)
+{
+    if (ns > 0)
+        nanosleep(&(struct timespec){ns / 1000000000, ns % 1000000000}, NULL);
+}
+
 void file_copy_count_compared(const struct file_copy *c, size_t bytes)
 {
     pthread_mutex_lock(&c->lv->lock);
@@ -54,7 +71,9 @@ void file_copy_count_compared(const struct file_copy *c, size_t bytes)
     /* The holes between small extents are read too, but were not expected. */
     files->done_bytes = MIN(files->done_bytes + bytes, files->expected_bytes);
     files->checked_bytes += bytes;
+    int64_t wait_ns = files->limits_reading ? charge_ns(files, bytes) : 0;
     pthread_mutex_unlock(&c->lv->lock);
+    sleep_ns(wait_ns);
 }
 
 static void set_copying(const struct file_copy *c, bool is_copying)
@@ -98,21 +117,17 @@ void file_copy_set_bandwidth(struct libvirt *lv, const char *uuid, uint32_t mib_
 /* Counts sent bytes, and waits until the bandwidth limit allows more. */
 static void account(const struct file_copy *c, size_t bytes)
 {
-    int64_t now_ns = clock_mono() * 1000000, wait_ns = 0;
+    int64_t wait_ns = 0;
     pthread_mutex_lock(&c->lv->lock);
     struct libvirt_move *m = libvirt_find_move(c->lv, c->uuid);
     if (m != NULL)
         m->files.sent_bytes += bytes;
     if (m != NULL && !m->files.is_comparing)
         m->files.done_bytes += bytes;
-    if (m != NULL && m->files.limit_mib_s > 0) {
-        int64_t takes_ns = (int64_t)bytes * 1000000000 / ((int64_t)m->files.limit_mib_s << 20);
-        m->files.next_ns = MAX(m->files.next_ns, now_ns - BURST_NS) + takes_ns;
-        wait_ns = m->files.next_ns - now_ns;
-    }
+    if (m != NULL && !m->files.limits_reading)
+        wait_ns = charge_ns(&m->files, bytes);
     pthread_mutex_unlock(&c->lv->lock);
-    if (wait_ns > 0)
-        nanosleep(&(struct timespec){wait_ns / 1000000000, wait_ns % 1000000000}, NULL);
+    sleep_ns(wait_ns);
 }
 
 /* ---- streams ---- */

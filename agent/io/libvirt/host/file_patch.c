@@ -422,6 +422,18 @@ int file_patch_send_early(struct file_patch *p, struct err *err)
     return send_differences(&s, PATCH_END_OF_PART, err);
 }
 
+int file_patch_send_only_pass(struct file_patch *p, struct err *err)
+{
+    _cleanup_(pass_done) struct pass s = {.patch = p, .fd = -1};
+    if (begin_pass(&s, err) < 0 || send_differences(&s, PATCH_END_OF_PART, err) < 0)
+        return -(int)err->code;
+    for (unsigned part = 0; part < PATCH_PARTS; part++)
+        if (await_empty_part(p, part, err) < 0)
+            return -(int)err->code;
+    end_part(p, PATCH_END, &(struct err){0}); /* without it, the receiver times out */
+    return 0;
+}
+
 int file_patch_send_last(struct file_patch *p, char ret[HASH_HEX_SIZE], struct err *err)
 {
     _cleanup_(pass_done) struct pass s = {.patch = p, .fd = -1};

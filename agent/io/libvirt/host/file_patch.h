@@ -19,6 +19,9 @@ DEFINE_CLEANUP(struct file_patch, file_patch_free)
  * that little differs, because reading the file twice would then cost more than it saves. */
 int file_patch_send_early(struct file_patch *p, struct err *err);
 
+/* Sends all that differs now, and waits until the destination has written it. No proof follows. */
+int file_patch_send_only_pass(struct file_patch *p, struct err *err);
+
 /* Sends the rest of a file that is at rest, and returns its checksum. Only the destination's proof
  * shows that its copy has the same one. */
 int file_patch_send_last(struct file_patch *p, char ret[HASH_HEX_SIZE], struct err *err);

@@ -1,6 +1,7 @@
 #include "agent/io/libvirt/migration/difference.h"
 
 #include "agent/core/storage/difference.h"
+#include "agent/core/storage/verbatim.h"
 #include "agent/io/host/storage/files.h"
 #include "agent/io/libvirt/host/file_patch.h"
 #include "agent/io/libvirt/migration/edits.h"
@@ -121,13 +122,13 @@ static bool bypasses_cache(const char *elements, const char *target)
 }
 
 /* Returns the number of disks for which the destination accepts patches. */
-static size_t open_patches(struct difference *d)
+static size_t open_patches(struct difference *d, const struct migration_choice *how)
 {
     const Skein__VmDetail *vm = d->subject->d.vm;
     size_t n_open = 0;
     for (size_t i = 0; i < vm->n_disks; i++) {
         const Skein__DiskImage *image = vm->disks[i];
-        if (!disk_is_copied(image, &d->move->how))
+        if (!disk_is_copied(image, how))
             continue;
         struct moved_disk disk = {.image = image};
         if (image->path != NULL && !image->device)
@@ -149,21 +150,28 @@ static uint64_t begin_progress(const struct difference *d)
     return bytes;
 }
 
+static int connect_to_destination(struct libvirt *lv, struct difference *d, struct err *err)
+{
+    _cleanup_(freep) char *key = xasprintf("disks of %s", d->move->uuid);
+    if (read_elements(d, LIVE, &d->live.before, err) < 0 ||
+        read_elements(d, PERSISTENT, &d->persistent.before, err) < 0 ||
+        libvirt_peer_begin_for_files(lv, d->move, key, &d->peer, err) < 0)
+        return -(int)err->code;
+    d->copy = (struct file_copy){lv, d->move->uuid, d->peer.conn};
+    return 0;
+}
+
 int difference_begin(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
                      const struct hv_move *move, struct difference **ret, struct err *err)
 {
     *ret = NULL;
     if (!move->keeps_copies || move->how.storage != MIGRATE_STORAGE_ALL || move->how.between_sites)
         return 0;
-    _cleanup_(freep) char *key = xasprintf("disks of %s", move->uuid);
     _cleanup_(difference_freep) struct difference *d = xcalloc(1, sizeof *d);
     *d = (struct difference){dom, s, move, .live.flags = LIVE, .persistent.flags = PERSISTENT};
-    if (read_elements(d, LIVE, &d->live.before, err) < 0 ||
-        read_elements(d, PERSISTENT, &d->persistent.before, err) < 0 ||
-        libvirt_peer_begin_for_files(lv, move, key, &d->peer, err) < 0)
+    if (connect_to_destination(lv, d, err) < 0)
         return -(int)err->code;
-    d->copy = (struct file_copy){lv, move->uuid, d->peer.conn};
-    size_t n_open = open_patches(d);
+    size_t n_open = open_patches(d, &move->how);
     if (n_open == 0)
         return 0;
     /* The destination has judged an older description, and its files suit no full mirror. */
@@ -180,6 +188,26 @@ int difference_begin(struct libvirt *lv, virDomainPtr dom, const struct subject 
         if (file_patch_send_early(d->disks[i].patch, err) < 0)
             return err_wrap(err, "cannot send a disk of VM %s to %s", move->vm, move->to);
     *ret = TAKE_PTR(d);
+    return 0;
+}
+
+int difference_prepare(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
+                       const struct hv_move *move, struct err *err)
+{
+    const struct migration_choice *how = verbatim_choose_full_copy(s->d.vm);
+    _cleanup_(difference_freep) struct difference *d = xcalloc(1, sizeof *d);
+    *d = (struct difference){.dom = dom, .subject = s, .move = move};
+    if (disk_check_approved(&(struct disk_move){s->d.vm, how, move->to, NULL}, move->files, err) < 0 ||
+        connect_to_destination(lv, d, err) < 0)
+        return -(int)err->code;
+    size_t n_open = open_patches(d, how);
+    if (n_open == 0 || n_open < d->n)
+        return err_set(err, ERR_UNAVAILABLE, "%s is not receiving the disks of VM %s", move->to,
+                       move->vm);
+    begin_progress(d);
+    for (size_t i = 0; i < d->n; i++)
+        if (file_patch_send_only_pass(d->disks[i].patch, err) < 0)
+            return err_wrap(err, "cannot send a disk of VM %s to %s", move->vm, move->to);
     return 0;
 }
 

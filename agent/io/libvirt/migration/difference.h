@@ -21,6 +21,10 @@ int difference_begin(struct libvirt *lv, virDomainPtr dom, const struct subject 
 void difference_free(struct difference *d); /* NULL is fine */
 DEFINE_CLEANUP(struct difference, difference_free)
 
+/* Step 1 alone, into the destination's kept copies (storage/kept_prepare.h). */
+int difference_prepare(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
+                       const struct hv_move *move, struct err *err);
+
 /* Step 2. Adds the disks to the files that need a proof. */
 int difference_send_last(struct difference *d, struct disks_originals *originals, struct err *err);
 

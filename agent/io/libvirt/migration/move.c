@@ -16,6 +16,7 @@
 #include "agent/io/libvirt/migration/site_move.h"
 #include "agent/io/libvirt/storage/disks_proof.h"
 #include "agent/io/libvirt/storage/disks_send.h"
+#include "agent/io/libvirt/storage/kept_prepare.h"
 #include "agent/io/libvirt/storage/overlay_obstacles.h"
 #include "agent/io/libvirt/vm/media.h"
 #include "agent/io/libvirt/vm/state.h"
@@ -61,6 +62,7 @@ int libvirt_look(struct hypervisor *hv, const char *uuid, struct hv_seen *ret, s
         ret->transfer_pending = transfer_is_pending((struct libvirt *)hv, uuid);
     if (rc == 0)
         ret->awaits_proof = disks_proof_is_awaited(uuid);
+    patch_receiver_renew_kept(uuid);
     if (rc == 0)
         ret->receives_disks = patch_receiver_is_active(uuid);
     if (rc == 0 && !ret->job)
@@ -358,6 +360,15 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, struct subject *s,
     return rc;
 }
 
+static int check_destination_names(const struct hv_move *move, struct err *err)
+{
+    if (libvirt_check_name("host", move->to, "", err) < 0)
+        return -(int)err->code;
+    if (move->migration_address[0] == '\0')
+        return 0;
+    return libvirt_check_name("migration address", move->migration_address, ":", err);
+}
+
 int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv_stats *ret,
                     struct err *err)
 {
@@ -366,9 +377,7 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     _cleanup_call_ struct libvirt_call call = {0};
     _cleanup_(subject_done) struct subject s = {0};
     _cleanup_(disks_originals_done) struct disks_originals originals = {0};
-    if (libvirt_check_name("host", move->to, "", err) < 0 ||
-        (move->migration_address[0] != '\0' &&
-         libvirt_check_name("migration address", move->migration_address, ":", err) < 0))
+    if (check_destination_names(move, err) < 0)
         return -(int)err->code;
     /* An abort finds only listed migrations, so the listing precedes the first call to libvirt. */
     if (move_begin(lv, &self, err) < 0)
@@ -409,7 +418,7 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     return rc < 0 ? rc : resumed;
 }
 
-/* ---- progress, abort, tidy ---- */
+/* ---- progress and abort ---- */
 
 static uint64_t job_number(virTypedParameterPtr params, int n, const char *field)
 {
@@ -518,6 +527,69 @@ int libvirt_abort(struct hypervisor *hv, const char *uuid, struct err *err)
         nanosleep(&(struct timespec){.tv_nsec = ABORT_INTERVAL}, NULL);
     }
 }
+
+/* ---- preparing a copy ---- */
+
+static int send_copy(struct libvirt *lv, const struct hv_move *move, struct hv_stats *ret,
+                     struct err *err)
+{
+    struct libvirt_move self = {
+        .uuid = move->uuid,
+        .only_prepares = true,
+        .files = {.limit_mib_s = move->bandwidth_mib_s, .limits_reading = true}};
+    _cleanup_call_ struct libvirt_call call = {0};
+    _cleanup_(subject_done) struct subject s = {0};
+    if (check_destination_names(move, err) < 0 || move_begin(lv, &self, err) < 0)
+        return -(int)err->code;
+    msec start = clock_mono();
+    int rc = libvirt_begin_domain(&lv->base, move->uuid, &call, err);
+    if (rc == 0)
+        rc = subject_read(call.dom, &s, err);
+    if (rc == 0)
+        rc = difference_prepare(lv, call.dom, &s, move, err);
+    move_end(lv, &self, false);
+    const struct libvirt_uploads *files = &self.files;
+    *ret = (struct hv_stats){
+        .elapsed_ms = (uint64_t)(clock_mono() - start),
+        .transferred_mib = files->sent_bytes >> 20,
+        .saved_mib = (files->expected_bytes - MIN(files->sent_bytes, files->expected_bytes)) >> 20};
+    return rc;
+}
+
+/* Returns when the copy has ended. */
+static int stop_copy(struct libvirt *lv, const char *uuid, struct err *err)
+{
+    msec end = clock_mono() + ABORT_PATIENCE;
+    const struct timespec until = {.tv_sec = end / 1000, .tv_nsec = end % 1000 * 1000000};
+    int rc = 0;
+    pthread_mutex_lock(&lv->lock);
+    for (struct libvirt_move *m; rc == 0 && (m = libvirt_find_move(lv, uuid)) != NULL;) {
+        if (!m->only_prepares)
+            break;
+        m->cancelled = true;
+        if (pthread_cond_timedwait(&lv->cond, &lv->lock, &until) == ETIMEDOUT)
+            rc = err_set(err, ERR_UNAVAILABLE, "the copy of VM %s is still ending", uuid);
+    }
+    pthread_mutex_unlock(&lv->lock);
+    return rc;
+}
+
+int libvirt_prepare_copy(struct hypervisor *hv, enum hv_kind kind, const struct hv_move *move,
+                         const Skein__VmDetail *vm, struct hv_stats *ret, struct err *err)
+{
+    struct libvirt *lv = (struct libvirt *)hv;
+    if (kind == HV_ADMIT)
+        return kept_prepare_receive(lv, move, vm, err);
+    if (kind == HV_MIGRATE)
+        return send_copy(lv, move, ret, err);
+    if (kind == HV_ABORT)
+        return stop_copy(lv, move->uuid, err);
+    REQUIRE(kind == HV_TUNE);
+    file_copy_set_bandwidth(lv, move->uuid, move->bandwidth_mib_s);
+    return 0;
+}
+
+/* ---- the old definition ---- */
 
 int libvirt_tidy(struct hypervisor *hv, const char *uuid, struct err *err)
 {

@@ -93,7 +93,7 @@ bool transfer_vm_is_migrating(struct libvirt *lv, const char *uuid)
     bool found = false;
     pthread_mutex_lock(&lv->lock);
     for (const struct libvirt_move *m = lv->moves; m != NULL; m = m->next)
-        found = found || strcmp(m->uuid, uuid) == 0;
+        found = found || (!m->only_prepares && strcmp(m->uuid, uuid) == 0);
     pthread_mutex_unlock(&lv->lock);
     return found;
 }

@@ -21,7 +21,7 @@
 #define GROWTH_MAX_MIB ((uint64_t)32 << 10)
 #define COPIES_REPORTED 512 /* keeps a report within one frame */
 
-static bool can_keep_copies(const struct host_pools *pools, const struct host_pool *pool)
+bool kept_space_can_keep_copies(const struct host_pools *pools, const struct host_pool *pool)
 {
     if (pools->far || pool->shared || !pool_holds_files(&pool->xml))
         return false;
@@ -31,7 +31,7 @@ static bool can_keep_copies(const struct host_pools *pools, const struct host_po
 static void list_copies(const struct host_pools *pools, struct kept_copies *ret)
 {
     for (const struct host_pool *p = pools->items; p < pools->items + pools->n; p++)
-        if (can_keep_copies(pools, p))
+        if (kept_space_can_keep_copies(pools, p))
             kept_copies_list(p->xml.path, ret);
 }
 
@@ -45,7 +45,7 @@ uint64_t kept_space_count_mib(const struct host_pools *pools, const struct host_
 {
     _cleanup_(kept_copies_done) struct kept_copies copies = {0};
     uint64_t bytes = 0;
-    if (can_keep_copies(pools, pool))
+    if (kept_space_can_keep_copies(pools, pool))
         list_copies(pools, &copies);
     for (const struct kept_copy *c = copies.items; c < copies.items + copies.n; c++)
         if (is_on(pool->xml.path, c->device))
@@ -69,7 +69,7 @@ void kept_space_make_room(const struct host_pools *pools, const struct host_pool
 {
     _cleanup_(kept_copies_done) struct kept_copies copies = {0};
     struct statvfs fs;
-    if (!can_keep_copies(pools, pool) || statvfs(pool->xml.path, &fs) < 0)
+    if (!kept_space_can_keep_copies(pools, pool) || statvfs(pool->xml.path, &fs) < 0)
         return;
     list_copies(pools, &copies);
     free_mib += (uint64_t)storage_reserve_mib((int64_t)(fs.f_blocks * fs.f_frsize >> 20));
@@ -141,7 +141,7 @@ void kept_space_scan(const struct host_pools *pools, const Skein__HostDetail *de
         if (clock_wall() - c->since >= LIFETIME_MS)
             delete_copy(c, "it was not used for 30 days");
     for (const struct host_pool *p = pools->items; p < pools->items + pools->n; p++)
-        if (can_keep_copies(pools, p))
+        if (kept_space_can_keep_copies(pools, p))
             keep_headroom(pools, p, detail);
     list_copies(pools, &after);
     for (const struct kept_copy *c = after.items; c < after.items + after.n; c++)
@@ -151,7 +151,7 @@ void kept_space_scan(const struct host_pools *pools, const Skein__HostDetail *de
 void kept_space_remove_spools(virConnectPtr conn, const struct host_pools *pools)
 {
     for (const struct host_pool *p = pools->items; p < pools->items + pools->n; p++) {
-        if (!can_keep_copies(pools, p))
+        if (!kept_space_can_keep_copies(pools, p))
             continue;
         _cleanup_(freep) char *store = xasprintf("%s/" KEPT_COPIES_DIRECTORY, p->xml.path);
         if (!kept_copies_is_private(store))

@@ -7,6 +7,8 @@
 #include "agent/io/libvirt/host/host.h"
 #include "agent/io/libvirt/libvirt.h"
 
+bool kept_space_can_keep_copies(const struct host_pools *pools, const struct host_pool *pool);
+
 /* Returns the space of the kept copies on the file system of this pool. */
 uint64_t kept_space_count_mib(const struct host_pools *pools, const struct host_pool *pool);
 

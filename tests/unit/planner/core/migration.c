@@ -6,21 +6,22 @@
 #include "tests/lib/test.h"
 
 /* Row by row as the features are declared: '.' goes together, 'x' does not, '-' is itself.
- *                              Pre Post After Off Alone Auto Xb Par Zstd RDMA All Inc
+ *                              Pre Post After Off Alone Prepare Auto Xb Par Zstd RDMA All Inc
  */
 static const char *const cells[MIGRATION_FEATURE_COUNT] = {
-    [MIGRATION_PRECOPY] = "-xxxx.......",
-    [MIGRATION_POSTCOPY] = "x-xxx..xxxxx",
-    [MIGRATION_POSTCOPY_AFTER_PRECOPY] = "xx-xxxxxxxxx",
-    [MIGRATION_OFFLINE] = "xxx-xxxxxx.x",
-    [MIGRATION_STORAGE] = "xxxx-xxxxxxx",
-    [MIGRATION_AUTO_CONVERGE] = "..xxx-......",
-    [MIGRATION_XBZRLE] = "..xxx.-xxx..",
-    [MIGRATION_PARALLEL] = ".xxxx.x-.x..",
-    [MIGRATION_ZSTD] = ".xxxx.x.-x..",
-    [MIGRATION_RDMA] = ".xxxx.xxx-xx",
-    [MIGRATION_STORAGE_ALL] = ".xx.x....x-x",
-    [MIGRATION_STORAGE_INCREMENTAL] = ".xxxx....xx-",
+    [MIGRATION_PRECOPY] = "-xxxxx.......",
+    [MIGRATION_POSTCOPY] = "x-xxxx..xxxxx",
+    [MIGRATION_POSTCOPY_AFTER_PRECOPY] = "xx-xxxxxxxxxx",
+    [MIGRATION_OFFLINE] = "xxx-xxxxxxx.x",
+    [MIGRATION_STORAGE] = "xxxx-xxxxxxxx",
+    [MIGRATION_PREPARE] = "xxxxx-xxxxxxx",
+    [MIGRATION_AUTO_CONVERGE] = "..xxxx-......",
+    [MIGRATION_XBZRLE] = "..xxxx.-xxx..",
+    [MIGRATION_PARALLEL] = ".xxxxx.x-.x..",
+    [MIGRATION_ZSTD] = ".xxxxx.x.-x..",
+    [MIGRATION_RDMA] = ".xxxxx.xxx-xx",
+    [MIGRATION_STORAGE_ALL] = ".xx.xx....x-x",
+    [MIGRATION_STORAGE_INCREMENTAL] = ".xxxxx....xx-",
 };
 
 static void set(struct migration_choice *c, enum migration_feature f)
@@ -30,6 +31,7 @@ static void set(struct migration_choice *c, enum migration_feature f)
     case MIGRATION_POSTCOPY:
     case MIGRATION_POSTCOPY_AFTER_PRECOPY:
     case MIGRATION_OFFLINE:
+    case MIGRATION_PREPARE:
         c->mode = (enum migrate_mode)f;
         break;
     case MIGRATION_STORAGE:
@@ -73,7 +75,7 @@ static void set(struct migration_choice *c, enum migration_feature f)
 /* Two of one kind: a choice has only one of them. */
 static bool exclusive(unsigned a, unsigned b)
 {
-    return (a <= MIGRATION_STORAGE && b <= MIGRATION_STORAGE) ||
+    return (a <= MIGRATION_PREPARE && b <= MIGRATION_PREPARE) ||
            (a >= MIGRATION_STORAGE_ALL && b >= MIGRATION_STORAGE_ALL);
 }
 

@@ -45,7 +45,7 @@ static bool advance(struct path *path)
 
 static void enumerate(check_fn *check)
 {
-    for (unsigned type = OUTCOME_MIGRATION; type <= OUTCOME_WAKE; type <<= 1) {
+    for (unsigned type = OUTCOME_MIGRATION; type <= OUTCOME_PREPARATION; type <<= 1) {
         for (unsigned stage = OUTCOME_PERMITTED; stage <= OUTCOME_LATE; stage <<= 1) {
             struct path path = {0}, *context = &path;
             do
@@ -114,6 +114,8 @@ static bool shows_success(enum outcome_type type, const struct path *path)
     case OUTCOME_STANDBY:
     case OUTCOME_WAKE:
         return is(path, EVIDENCE_POWER_STATE_REACHED, TRI_YES);
+    case OUTCOME_PREPARATION: /* only its source knows */
+        break;
     }
     return false;
 }

@@ -82,11 +82,27 @@ static void vm_host_and_request_can_prevent_it(void **state _unused_)
     expect(&f, "overwritten");
 }
 
+static void only_a_useful_copy_is_prepared(void **state _unused_)
+{
+    struct fixture f;
+    struct err err;
+    init(&f);
+    f.vm.state = SKEIN__VM_STATE__VM_STOPPED;
+    assert_err(difference_check_preparation(&f.vm, &err), &err, ERR_INCOMPATIBLE, "not running");
+    f.vm.state = SKEIN__VM_STATE__VM_RUNNING;
+    assert_ok(difference_check_preparation(&f.vm, &err), &err);
+    f.local.encrypted = true;
+    assert_err(difference_check_preparation(&f.vm, &err), &err, ERR_INCOMPATIBLE, "encrypted");
+    f.vm.n_disks = 1;
+    assert_err(difference_check_preparation(&f.vm, &err), &err, ERR_INCOMPATIBLE, "no local disk");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_plain_files_get_an_overlay),
         cmocka_unit_test(vm_host_and_request_can_prevent_it),
+        cmocka_unit_test(only_a_useful_copy_is_prepared),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

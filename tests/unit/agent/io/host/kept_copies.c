@@ -1,10 +1,12 @@
 /* Kept copies, and the patches that make one equal to another file. */
 #include "tests/lib/test.h"
+#include <endian.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "agent/io/host/storage/kept_copies.h"
+#include "agent/io/host/storage/patch_receiver.h"
 #include "agent/io/host/storage/patch_target.h"
 #include "proto/base/fd.h"
 
@@ -165,6 +167,48 @@ static void other_writer_ends_the_patching(void **state _unused_)
     }
 }
 
+static void send_part(unsigned part, struct patch_record record, const void *data)
+{
+    const struct patch_record wire = {htole64(record.kind), htole64(record.offset),
+                                      htole64(record.length)};
+    const struct patch_record end = {.kind = htole64(PATCH_END_OF_PART)};
+    _cleanup_(freep) char *spool = kept_copies_format_path(disk, UUID, PATCH_SPOOL_SUFFIX);
+    _cleanup_(freep) char *path = xasprintf("%s/" PATCH_PART, spool, part);
+    _cleanup_(closep) int fd = open(path, O_WRONLY | O_CLOEXEC);
+    assert_int_equal(write_all(fd, &wire, sizeof wire), 0);
+    assert_int_equal(write_all(fd, data, data != NULL ? record.length : 0), 0);
+    assert_int_equal(write_all(fd, &end, sizeof end), 0);
+    _cleanup_(freep) char *wait = xasprintf("while test -s %s; do sleep 0.01; done", path);
+    run(wait);
+}
+
+static void prepared_copy_is_never_an_image(void **state _unused_)
+{
+    struct err err;
+    char data[4096];
+    memset(data, 'x', sizeof data);
+    run("rm -rf disk " KEPT_COPIES_DIRECTORY);
+    assert_ok(patch_receiver_start_kept(disk, UUID, &err), &err);
+    assert_false(patch_receiver_is_active(UUID));
+    send_part(0, (struct patch_record){PATCH_RESIZE, 0, sizeof data}, NULL);
+    _cleanup_(freep) char *summed = xasprintf("until test $(stat -c %%s " KEPT_COPIES_DIRECTORY
+                                              "/*/sums) = %llu; do sleep 0.01; done",
+                                              (unsigned long long)patch_locate_sum(sizeof data));
+    run(summed);
+    send_part(1, (struct patch_record){PATCH_DATA, 0, sizeof data}, data);
+    run("test ! -e disk && test $(stat -c %a " KEPT ") = 600");
+    run("head -c 24 " KEPT " | grep -q 'This is not a disk image'");
+    run("test $(tail -c +513 " KEPT " | tr -cd x | wc -c) = 3584");
+
+    /* The receiver must close a copy whose space is needed. */
+    _cleanup_(freep) char *kept = xasprintf("%s/" KEPT, directory);
+    assert_int_equal(kept_copies_delete(kept, true, &err), 1);
+    while (patch_receiver_poll(kept, &err) == 0)
+        usleep(1000);
+    assert_string_equal(err.msg, "was deleted");
+    assert_ok(patch_receiver_stop(UUID, &err), &err);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -174,6 +218,7 @@ int main(void)
         cmocka_unit_test(all_copies_go_and_nothing_else),
         cmocka_unit_test(checksum_follows_every_patch),
         cmocka_unit_test(other_writer_ends_the_patching),
+        cmocka_unit_test(prepared_copy_is_never_an_image),
     };
     return cmocka_run_group_tests(tests, enter_directory, remove_directory);
 }
