@@ -195,6 +195,15 @@ static bool sends_files_to_migration_address(const struct libvirt *lv, const str
            strcmp(lv->peer_uri, LIBVIRT_PEER_URI) == 0;
 }
 
+int libvirt_peer_check_for_files(const struct libvirt *lv, const struct hv_move *move,
+                                 struct err *err)
+{
+    if (!sends_files_to_migration_address(lv, move))
+        return 0;
+    _cleanup_(closep) int fd = connect_to_tls_port(move->migration_address, err);
+    return MIN(fd, 0);
+}
+
 int libvirt_peer_begin_for_files(struct libvirt *lv, const struct hv_move *move, const char *key,
                                  struct libvirt_peer *ret, struct err *err)
 {

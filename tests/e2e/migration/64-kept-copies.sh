@@ -66,7 +66,8 @@ on hv1 'echo damage | dd of=$(echo .skein-copies/*_db.qcow2.kept) bs=1M seek=20 
 sums hv2 >"$WORK/sums"
 lab exec hv1 nft 'add table inet test; add chain inet test input { type filter hook input priority 0; };
     add rule inet test input iifname eth1 tcp dport 16514 reject'
-check "the VM moves back, although libvirt's port is closed on the migration network" migrates db hv1
+check "the doctor names libvirt's closed port on the migration network" wait_until 10 eval '{ skein_on hv2 doctor db hv1 || :; } | has "open port 16514"'
+check "the VM moves back, although it is closed" migrates db hv1
 lab exec hv1 nft delete table inet test
 check "and sends only what differs" sent_at_most 3
 check "the plan shows what that has saved" test "$(moved_mib saved_mib)" -ge 55

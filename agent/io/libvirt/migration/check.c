@@ -358,6 +358,19 @@ static void examine_definition(const struct hv_move *move, const struct subject 
         examine_disk(move, &subject->d, &subject->d.disks[i], &subject->pools, f);
 }
 
+static void examine_way_of_files(const struct libvirt *lv, const struct subject *s,
+                                 const struct hv_move *move, struct hv_findings *f)
+{
+    struct err closed;
+    if (s->d.vm->local_disk_mib == 0 || libvirt_peer_check_for_files(lv, move, &closed) == 0)
+        return;
+    finding_advise(f, "PORTS_CLOSED",
+                   "open port " LIBVIRT_TLS_PORT " of the destination on the migration network",
+                   "local disks would go to the host name %s instead of the migration network, "
+                   "because %s",
+                   move->to, closed.msg);
+}
+
 int libvirt_examine(struct hypervisor *hv, const struct hv_move *move, struct hv_findings *ret,
                     struct err *err)
 {
@@ -394,6 +407,8 @@ int libvirt_examine(struct hypervisor *hv, const struct hv_move *move, struct hv
                                "tls_allowed_dn_list"
                              : remedy,
                     "%s", refused.msg);
+        return 0;
     }
+    examine_way_of_files(lv, &subject, move, ret);
     return 0;
 }
