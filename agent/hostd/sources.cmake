@@ -279,6 +279,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/storage/open_images.c
     agent/io/libvirt/storage/overlay.c
     agent/io/libvirt/storage/overlay_obstacles.c
+    agent/io/libvirt/storage/overlay_offline.c
     agent/io/libvirt/storage/rbd.c
     agent/io/libvirt/storage/rbd_watch.c
     agent/io/libvirt/storage/snapshot_files.c

@@ -109,7 +109,6 @@ has_one_home() {
 }
 has_its_definition() { definition "$home" db | sort | diff - "$WORK/definition"; }
 is_on_own_files() { has_no_overlay hv1 && has_no_overlay hv2 && has_no_overlay hv3 && has_its_definition; }
-reports_overlay() { skein_on $ASKED status -o json | has SKEIN_OVERLAY_LEFT; }
 
 try_draw() {
     damage_copies
@@ -123,7 +122,7 @@ try_draw() {
     check "$draw: one host has the VM" wait_until 30 has_one_home
     home=$(<"$WORK/home")
     if [ "$(virsh_on "$home" domstate db)" = "shut off" ]; then
-        has_no_overlay "$home" || check "$draw: the health names the overlay" wait_until 30 reports_overlay
+        check "$draw: the VM is shut off on its own files" wait_until 40 is_on_own_files
         check "$draw: the VM starts again" virsh_on "$home" start db
     fi
     check "$draw: the VM is on its own files, with its definition" wait_until 40 is_on_own_files

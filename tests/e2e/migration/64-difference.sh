@@ -37,6 +37,7 @@ is_whole() { sum_of_rest "$1" db.raw raw | cmp - "$WORK/rest" && scribe_has_lost
 is_back() { has_no_overlay hv1 && has_its_definition hv1 && plan_ended "$(plan)" hv1; }
 finding() { skein_on hv1 status -o json | has "$1"; }
 is_healthy() { ! finding 'SKEIN_OVERLAY_LEFT\|EDIT'; }
+ask_to_start() { skein_on hv1 vm start db --host hv1 -o json $(as operator) >"$WORK/asked"; }
 is_logged() { lab logs "$1" agent | has "$2"; }
 
 check "a first move succeeds" migrates db hv2
@@ -82,13 +83,29 @@ check "so that a restart loses nothing" virsh_on hv1 "destroy db; start db"
 wait_until 20 has_copy hv2 db.raw
 freeze
 virsh_on hv1 destroy db
+on hv1 'stat -c "%U:%G %a" db.raw >/run/owner'
 thaw
-check "the health names the overlay of a guest that has stopped" wait_until 40 finding SKEIN_OVERLAY_LEFT
-check "and the VM does not move" wait_until 20 is_refused_with BLOCK_JOB skein_on hv1 migrate --copy-storage db hv2 $(as operator)
+check "the overlay of a guest that has stopped is merged" wait_until 60 is_back
+check "the disk keeps its owner and mode" on hv1 'test "$(stat -c "%U:%G %a" db.raw)" = "$(</run/owner)"'
 virsh_on hv1 start db
-check "once it runs, it returns to its own file" wait_until 30 is_back
-check "and the finding ends" wait_until 20 is_healthy
+check "no finding remains" wait_until 20 is_healthy
 check "the guest finds all of its writes" scribe_checks_all db
+
+wait_until 20 has_copy hv2 db.raw
+freeze
+virsh_on hv1 destroy db
+definition hv1 db >"$WORK/overlaid.xml"
+virsh_on hv1 define /dev/stdin <"$WORK/old.xml"
+thaw
+check "the health names an overlay that the definition bypasses" wait_until 60 finding SKEIN_OVERLAY_LEFT
+check "the VM does not move" wait_until 20 is_refused_with BLOCK_JOB skein_on hv1 migrate --copy-storage db hv2 $(as operator)
+wait_until 30 plan_ended "$(plan)" hv1
+wait_until 30 ask_to_start
+check "and Skein does not start it" is_refused_with "without its latest writes" approve --wait=60
+virsh_on hv1 define /dev/stdin <"$WORK/overlaid.xml"
+check "once the definition names it again, it is merged" wait_until 30 is_back
+virsh_on hv1 start db
+check "with all writes" scribe_checks_all db
 
 wait_until 20 has_copy hv2 db.raw
 freeze

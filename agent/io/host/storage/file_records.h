@@ -36,17 +36,18 @@ struct file_record {
     char path[512];
     char uuid[UUID_SIZE], vm[256];
     enum file_kind kind;
-    char identity[64];     /* inode and birth time */
-    char version[64];      /* size and modification time; "": not sealed */
-    bool in_progress;      /* it belongs to the VM's latest migration, whose outcome is not known */
-    msec obsolete_since;   /* wall clock; in memory only */
-    bool obsolete;         /* the VM is known to have a newer copy, so the file can be deleted */
-    bool is_verbatim;      /* the file is, or has, a byte-for-byte copy, which lacks nothing */
-    bool is_reusable;      /* once obsolete, it may become a kept copy (kept_copies.h) */
-    bool is_merged;        /* an OVERLAY has been committed, and libvirt may have pivoted */
-    msec tried_at;         /* monotonic; the last commit of an OVERLAY; in memory only */
-    uint64_t expected_mib; /* the space that a DISK_COPY takes when complete; in memory only */
-    char keep[160];        /* why Skein must never delete or overwrite the file; "": no reason */
+    char identity[64];   /* inode and birth time */
+    char version[64];    /* size and modification time; "": not sealed */
+    bool in_progress;    /* it belongs to the VM's latest migration, whose outcome is not known */
+    msec obsolete_since; /* wall clock; in memory only */
+    bool obsolete;       /* the VM is known to have a newer copy, so the file can be deleted */
+    bool is_verbatim;    /* the file is, or has, a byte-for-byte copy, which lacks nothing */
+    bool is_reusable;    /* once obsolete, it may become a kept copy (kept_copies.h) */
+    bool is_merged;      /* an OVERLAY has been committed, and libvirt may have pivoted */
+    msec tried_at;       /* monotonic; the last commit of an OVERLAY; in memory only */
+    bool was_tried_offline; /* that commit was for a VM that was shut off; in memory only */
+    uint64_t expected_mib;  /* the space that a DISK_COPY takes when complete; in memory only */
+    char keep[160];         /* why Skein must never delete or overwrite the file; "": no reason */
     /* For an OLD_DISK, the path or file name of the VM's new copy. For a DISK_COPY, the expected
      * checksum of a file that the source is sending. For an OVERLAY, its disk. "" if unknown. */
     char copy[512];

@@ -11,6 +11,7 @@
 #include "agent/io/host/storage/image.h"
 #include "agent/io/libvirt/host/host_file.h"
 #include "agent/io/libvirt/storage/disks_proof.h"
+#include "agent/io/libvirt/storage/overlay_offline.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "planner/core/model/storage_rule.h"
 #include "proto/base/clock.h"
@@ -21,6 +22,7 @@
 
 #define MERGE_POLL_US 100000
 #define MERGE_WAIT_MS 300000 /* within a job; less than the job's timeout */
+#define START_WAIT_MS 90000  /* likewise */
 #define MERGE_RETRY_MS 30000 /* after a commit has ended without a pivot */
 #define UNCLAIMED_MS 600000  /* after which a move that nothing has ended counts as over */
 
@@ -149,12 +151,49 @@ static const struct disk_chain *find_user(const struct disk_chains *chains, cons
     return NULL;
 }
 
+/* Only the record of an offline merge is sealed. */
 static int note_merged(struct file_record *record, bool is_merged, struct err *err)
 {
-    if (record->is_merged == is_merged)
+    if (record->is_merged == is_merged && record->version[0] == '\0')
         return 0;
     record->is_merged = is_merged;
+    record->version[0] = '\0';
     return file_record_put(record, err);
+}
+
+/* The VM may have started on its overlay just before the definition was changed back. */
+static bool is_in_disk(const struct file_record *record)
+{
+    return record->is_merged && file_record_state(record, NULL) == FILE_INTACT;
+}
+
+static int check_chain(const struct disk_chain *chain, const struct file_record *record,
+                       struct err *err)
+{
+    if (!text_is(chain->layers[0].path, record->path))
+        return err_set(err, ERR_CONFLICT, "another tool has put an overlay on top of it");
+    if (chain->n_layers < 2 || !text_is(chain->layers[1].path, record->copy))
+        return err_set(err, ERR_CONFLICT, "its backing file is no longer %s", record->copy);
+    return 0;
+}
+
+/* Repeats the error of the last commit until the next one is due. */
+static int check_commit_is_due(const struct file_record *record, struct err *err)
+{
+    if (record->tried_at == 0 || clock_mono() - record->tried_at >= MERGE_RETRY_MS)
+        return 0;
+    return err_set(err, ERR_HYPERVISOR, "%s",
+                   record->keep[0] != '\0' ? record->keep : "QEMU has not completed the commit");
+}
+
+static void note_commit(struct file_record *record, const char *error)
+{
+    _cleanup_(freep) char *why = text_label(error, sizeof record->keep - 1);
+    snprintf(record->keep, sizeof record->keep, "%s", why);
+    record->tried_at = clock_mono();
+    record->is_merged = false;
+    record->version[0] = '\0';
+    file_record_put(record, &(struct err){0});
 }
 
 /* A commit would silently give a disk that has shrunk its old size back. */
@@ -175,18 +214,13 @@ static int begin_commit(virDomainPtr dom, const struct disk_chain *chain,
 {
     /* Without SHALLOW, libvirt would commit into the bottom of a chain. */
     unsigned flags = VIR_DOMAIN_BLOCK_COMMIT_ACTIVE | VIR_DOMAIN_BLOCK_COMMIT_SHALLOW;
-    if (record->tried_at != 0 && clock_mono() - record->tried_at < MERGE_RETRY_MS)
-        return err_set(err, ERR_HYPERVISOR, "%s",
-                       record->keep[0] != '\0' ? record->keep
-                                               : "QEMU has not completed the commit");
-    record->tried_at = clock_mono();
-    record->is_merged = false;
+    if (check_commit_is_due(record, err) < 0)
+        return -(int)err->code;
     int rc = check_capacity(chain, err);
     if (rc == 0 && virDomainBlockCommit(dom, chain->target, NULL, NULL, 0, flags) < 0)
         rc = libvirt_error(err, "cannot commit it");
-    _cleanup_(freep) char *why = text_label(rc < 0 ? err->msg : "", sizeof record->keep - 1);
-    snprintf(record->keep, sizeof record->keep, "%s", why);
-    file_record_put(record, &(struct err){0});
+    record->was_tried_offline = false;
+    note_commit(record, rc < 0 ? err->msg : "");
     return rc < 0 ? rc : 1;
 }
 
@@ -194,10 +228,6 @@ static int merge(virDomainPtr dom, const struct disk_chain *chain, struct file_r
                  struct err *err)
 {
     virDomainBlockJobInfo job;
-    if (!text_is(chain->layers[0].path, record->path))
-        return err_set(err, ERR_CONFLICT, "another tool has put an overlay on top of it");
-    if (chain->n_layers < 2 || !text_is(chain->layers[1].path, record->copy))
-        return err_set(err, ERR_CONFLICT, "its backing file is no longer %s", record->copy);
     int has_job = virDomainGetBlockJobInfo(dom, chain->target, &job, 0);
     if (has_job < 0)
         return libvirt_error(err, "cannot query its block job");
@@ -215,14 +245,57 @@ static int merge(virDomainPtr dom, const struct disk_chain *chain, struct file_r
     return 1;
 }
 
-static int delete_unused(virConnectPtr conn, const struct file_record *record, struct err *err)
+static int check_offline_merge(virDomainPtr dom, const struct disk_chain *chain, struct err *err)
+{
+    const char *format = chain->layers[1].format;
+    if (virDomainHasManagedSaveImage(dom, 0) != 0)
+        return err_set(err, ERR_CONFLICT, "the VM's saved state needs it; start the VM");
+    if (virDomainSnapshotNum(dom, 0) != 0)
+        return err_set(err, ERR_CONFLICT, "the VM has snapshots, which may need it");
+    if (chain->n_layers != 2 || (!text_is(format, "raw") && !text_is(format, "qcow2")))
+        return err_set(err, ERR_UNSUPPORTED, "the disk's format or backing file has changed");
+    return check_capacity(chain, err);
+}
+
+static int merge_offline(virDomainPtr dom, const struct disk_chain *chain,
+                         struct file_record *record, struct err *err)
+{
+    const char *format = chain->layers[1].format;
+    bool is_committed = record->version[0] != '\0' && is_in_disk(record);
+    if (!is_committed && note_merged(record, false, err) < 0)
+        return -(int)err->code;
+    if (check_offline_merge(dom, chain, err) < 0)
+        return -(int)err->code;
+    if (is_committed)
+        return overlay_offline_redefine(dom, record, format, err) < 0 ? -(int)err->code : 1;
+    if (record->was_tried_offline && check_commit_is_due(record, err) < 0)
+        return -(int)err->code;
+    int rc = overlay_offline_commit(record, format, err);
+    if (rc < 0) {
+        record->was_tried_offline = true;
+        note_commit(record, err->msg);
+    }
+    if (rc != 0)
+        return rc;
+    record->is_merged = true;
+    if (file_record_put(record, err) < 0 || overlay_offline_redefine(dom, record, format, err) < 0)
+        return -(int)err->code;
+    return 1;
+}
+
+static bool has_unmerged_writes(const struct file_record *record)
 {
     struct stat st;
     bool is_empty = stat(record->path, &st) == 0 && st.st_size == 0;
+    return !is_empty && !is_in_disk(record);
+}
+
+static int delete_unused(virConnectPtr conn, const struct file_record *record, struct err *err)
+{
     /* A libvirtd that dies within the snapshot can leave QEMU on an overlay that it forgets. */
-    if (!record->is_merged && !is_empty && files_is_locked(record->path))
+    if (has_unmerged_writes(record) && files_is_locked(record->path))
         return err_set(err, ERR_CONFLICT, "QEMU has it open, but libvirt does not know that");
-    if (!record->is_merged && !is_empty)
+    if (has_unmerged_writes(record))
         return err_set(err, ERR_CONFLICT, "the VM's definition does not name it");
     if (host_file_delete(conn, record->path, err) < 0)
         return -(int)err->code;
@@ -263,11 +336,13 @@ static int take_step(virConnectPtr conn, const char *path, struct err *err)
         return err_set(err, ERR_CONFLICT, "only the VM's persistent definition names it");
     if (chain == NULL)
         return delete_unused(conn, &record, err);
-    if (o.seen.state == SKEIN__VM_STATE__VM_STOPPED && note_merged(&record, false, err) == 0)
-        return err_set(err, ERR_CONFLICT, "the VM is shut off; it is merged when the VM runs");
+    if (check_chain(chain, &record, err) < 0)
+        return -(int)err->code;
+    if (o.seen.state == SKEIN__VM_STATE__VM_STOPPED)
+        return merge_offline(o.dom, chain, &record, err);
     if (o.seen.job || strcmp(o.seen.reason, HV_REASON_MIGRATING) == 0)
         return err_set(err, ERR_CONFLICT, "the VM has a job");
-    return err->code != ERR_OK ? -(int)err->code : merge(o.dom, chain, &record, err);
+    return merge(o.dom, chain, &record, err);
 }
 
 static int step(struct libvirt *lv, virConnectPtr conn, const struct file_record *record,
@@ -328,6 +403,49 @@ int overlay_end_move(struct libvirt *lv, const struct hv_move *move, struct err 
         if (why.code != ERR_OK)
             log_warn("VM %s: the overlay %s remains: %s", r->vm, r->path, why.msg);
         if (close_record(lv, r->path, err) < 0)
+            return -(int)err->code;
+    }
+    return 0;
+}
+
+/* ---- before a start ---- */
+
+static int check_start(virConnectPtr conn, const char *path, struct err *err)
+{
+    _cleanup_(owner_done) struct owner o = {0};
+    struct file_record record;
+    if (!get_record(path, &record) || !has_unmerged_writes(&record))
+        return 0;
+    if (read_owner(conn, record.uuid, &o, err) < 0)
+        return -(int)err->code;
+    /* A disk that was detached is not needed, and one on its overlay has all writes. */
+    if (find_user(&o.persistent, path) != NULL || find_user(&o.persistent, record.copy) == NULL)
+        return 0;
+    return err_set_cause(err, ERR_CONFLICT, "BLOCK_JOB",
+                         "BLOCK_JOB: VM %s would start without its latest writes, which are in the "
+                         "overlay %s; see \"An overlay remains\" in the manual",
+                         record.vm, path);
+}
+
+int overlay_prepare_start(struct libvirt *lv, virConnectPtr conn, const char *uuid, struct err *err)
+{
+    size_t n;
+    struct hv_seen seen;
+    msec end = clock_mono() + START_WAIT_MS;
+    _cleanup_(freep) struct file_record *records = list_records(uuid, &n);
+    if (n == 0)
+        return 0;
+    if (libvirt_look_on(conn, uuid, &seen, err) < 0)
+        return -(int)err->code;
+    if (seen.state != SKEIN__VM_STATE__VM_STOPPED)
+        return 0;
+    for (const struct file_record *r = records; r < records + n; r++) {
+        struct err why;
+        for (; step(lv, conn, r, &why) > 0; usleep(MERGE_POLL_US))
+            if (clock_mono() >= end)
+                return err_set(err, ERR_UNAVAILABLE, "the overlay %s is still being merged",
+                               r->path);
+        if (check_start(conn, r->path, err) < 0)
             return -(int)err->code;
     }
     return 0;

@@ -8,8 +8,9 @@
  * | The VM                                            | Step                                      |
  * |---------------------------------------------------|-------------------------------------------|
  * | runs on the overlay                               | Commit into the disk, and then pivot.     |
+ * | is shut off on the overlay                        | Commit it, and change the definition back.|
  * | names it nowhere, and it is merged or still empty | Delete it.                                |
- * | anything else, such as shut off                   | Keep it, and report that as a finding.    |
+ * | anything else                                     | Keep it, and report that as a finding.    |
  *
  * The functions are thread-safe. */
 #ifndef SKEIN_AGENT_IO_LIBVIRT_STORAGE_OVERLAY_H
@@ -40,6 +41,11 @@ int overlay_retire(const char *disk, bool is_proven, struct err *err);
 /* Ends the VM's move. If the VM has stayed, this merges its overlays as far as possible, and blocks
  * meanwhile. overlay_scan() takes over what remains. */
 int overlay_end_move(struct libvirt *lv, const struct hv_move *move, struct err *err);
+
+/* Call this before a start, because AppArmor forbids a commit after it. Merges the overlays of the
+ * VM if it is shut off. Refuses if the VM would start without the writes in an overlay. */
+int overlay_prepare_start(struct libvirt *lv, virConnectPtr conn, const char *uuid,
+                          struct err *err);
 
 /* Takes the next step for each overlay, and adds a finding to cap for each one that remains. */
 void overlay_scan(const struct libvirt_call *call, Skein__HostCapability *cap);

@@ -9,6 +9,7 @@
 #include "agent/io/libvirt/host/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/storage/arrival.h"
+#include "agent/io/libvirt/storage/overlay.h"
 #include "agent/io/libvirt/storage/rbd.h"
 #include "agent/io/libvirt/vm/autostart.h"
 #include "agent/io/libvirt/vm/gate_probe.h"
@@ -141,6 +142,8 @@ static int start(struct libvirt *lv, virConnectPtr conn, const struct hv_job *jo
     _cleanup_dom_ virDomainPtr dom = NULL;
     if ((job->definition != NULL ? define(conn, job, &dom, err)
                                  : libvirt_domain(conn, move->uuid, &dom, err)) < 0)
+        return -(int)err->code;
+    if (overlay_prepare_start(lv, conn, move->uuid, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, 0);
     if (job->definition == NULL) /* otherwise libvirt_start() has done it */

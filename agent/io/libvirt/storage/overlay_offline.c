@@ -1,0 +1,186 @@
+#include "agent/io/libvirt/storage/overlay_offline.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "agent/io/base/command_run.h"
+#include "agent/io/definition/xml_priv.h"
+#include "agent/io/host/storage/files.h"
+#include "agent/io/host/storage/image.h"
+#include "proto/base/fd.h"
+#include "proto/base/log.h"
+#include "proto/base/texts.h"
+#include "proto/canon.h"
+
+#define COMMIT_TIMEOUT_MS 3600000
+
+struct commit {
+    struct commit *next;
+    struct file_record record; /* sealed before the commit */
+    char format[8];            /* of the disk */
+    bool has_ended;
+    struct err err;
+};
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards has_ended */
+static struct commit *commits;
+
+/* ---- the thread ---- */
+
+/* Neither this process nor qemu-img can override permissions, so they own the file meanwhile. */
+struct borrowed {
+    int fd;
+    struct stat before;
+    bool is_taken;
+};
+
+static void give_back(struct borrowed *b)
+{
+    if (b->is_taken &&
+        (fchmod(b->fd, b->before.st_mode) < 0 || fchown(b->fd, b->before.st_uid, (gid_t)-1) < 0))
+        log_warn("cannot restore the owner and the mode of a merged disk: %m");
+    closep(&b->fd);
+}
+
+static int borrow(const char *path, struct borrowed *b, struct err *err)
+{
+    if (files_is_locked(path))
+        return err_set(err, ERR_CONFLICT, "a process has %s open", path);
+    b->fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    b->is_taken =
+        b->fd >= 0 && fstat(b->fd, &b->before) == 0 && fchown(b->fd, geteuid(), (gid_t)-1) == 0;
+    if (!b->is_taken || fchmod(b->fd, b->before.st_mode | S_IWUSR) < 0)
+        return err_set(err, ERR_IO, "cannot write to %s: %s", path, strerror(errno));
+    return 0;
+}
+
+/* QEMU could write the headers, so qemu-img must open no file that they name. */
+static int check_header(const char *path, const char *format, struct err *err)
+{
+    struct image image;
+    if (!image_read(path, format, 0, &image) || !image.readable)
+        return err_set(err, ERR_IO, "the header of %s cannot be read", path);
+    if (image.data_file[0] != '\0')
+        return err_set(err, ERR_UNSUPPORTED, "%s has an external data file", path);
+    return 0;
+}
+
+static char *format_chain(const struct commit *c)
+{
+    json_t *disk = json_pack("{s:s, s:{s:s, s:s}}", "driver", c->format, "file", "driver", "file",
+                             "filename", c->record.copy);
+    if (text_is(c->format, "qcow2"))
+        json_object_set_new(disk, "backing", json_null());
+    _cleanup_json_ json_t *chain =
+        json_pack("{s:s, s:{s:s, s:s}, s:o}", "driver", "qcow2", "file", "driver", "file",
+                  "filename", c->record.path, "backing", disk);
+    _cleanup_(freep) char *text = json_dumps(chain, JSON_COMPACT);
+    return xasprintf("json:%s", or_empty(text));
+}
+
+static int run_qemu_img(const struct commit *c, struct err *err)
+{
+    _cleanup_(give_back) struct borrowed overlay = {.fd = -1}, disk = {.fd = -1};
+    _cleanup_(freep) char *chain = format_chain(c);
+    const char *const argv[] = {"qemu-img", "commit", "-q", "-d", chain, NULL};
+    char said[256] = "";
+    int status;
+    if (borrow(c->record.path, &overlay, err) < 0 || borrow(c->record.copy, &disk, err) < 0)
+        return -(int)err->code;
+    if (check_header(c->record.path, "qcow2", err) < 0 ||
+        check_header(c->record.copy, c->format, err) < 0)
+        return -(int)err->code;
+    if (command_run(argv, NULL, COMMIT_TIMEOUT_MS, said, sizeof said, &status, err) < 0)
+        return -(int)err->code;
+    if (status != 0)
+        return err_set(err, ERR_IO, "cannot commit it: %s", said);
+    if (fsync(disk.fd) < 0)
+        return err_set(err, ERR_IO, "cannot flush %s: %s", c->record.copy, strerror(errno));
+    return 0;
+}
+
+static void *run(void *arg)
+{
+    struct commit *c = arg;
+    run_qemu_img(c, &c->err);
+    pthread_mutex_lock(&lock);
+    c->has_ended = true;
+    pthread_mutex_unlock(&lock);
+    return NULL;
+}
+
+/* ---- steps ---- */
+
+static int begin(const struct file_record *record, const char *format, struct err *err)
+{
+    pthread_t thread;
+    struct commit *c = xmalloc(sizeof *c);
+    *c = (struct commit){.next = commits, .record = *record};
+    snprintf(c->format, sizeof c->format, "%s", format);
+    file_record_seal(&c->record);
+    if (pthread_create(&thread, NULL, run, c) != 0) {
+        free(c);
+        return err_set(err, ERR_LIMIT, "cannot start a thread");
+    }
+    pthread_detach(thread);
+    commits = c;
+    return 1;
+}
+
+int overlay_offline_commit(struct file_record *record, const char *format, struct err *err)
+{
+    struct commit **at = &commits;
+    while (*at != NULL && strcmp((*at)->record.path, record->path) != 0)
+        at = &(*at)->next;
+    if (*at == NULL)
+        return begin(record, format, err);
+    pthread_mutex_lock(&lock);
+    bool has_ended = (*at)->has_ended;
+    pthread_mutex_unlock(&lock);
+    if (!has_ended)
+        return 1;
+    _cleanup_(freep) struct commit *c = *at;
+    *at = c->next;
+    if (c->err.code != ERR_OK) {
+        *err = c->err;
+        return -(int)err->code;
+    }
+    /* The VM has run on it since, or qemu-img has repaired its metadata after a crash. */
+    if (file_record_state(&c->record, NULL) != FILE_INTACT)
+        return begin(record, format, err);
+    memcpy(record->version, c->record.version, sizeof record->version);
+    return 0;
+}
+
+static void set_attribute(node_t n, const char *name, const char *value)
+{
+    REQUIRE(xmlSetProp((xmlNode *)n, (const xmlChar *)name, (const xmlChar *)value) != NULL);
+}
+
+int overlay_offline_redefine(virDomainPtr dom, const struct file_record *record, const char *format,
+                             struct err *err)
+{
+    _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;
+    _cleanup_(freep) char *text =
+        virDomainGetXMLDesc(dom, VIR_DOMAIN_XML_INACTIVE | VIR_DOMAIN_XML_SECURE);
+    if (text == NULL)
+        return libvirt_error(err, "cannot read the VM's definition");
+    if (xml_parse("the VM's definition", text, "domain", &doc, err) < 0)
+        return -(int)err->code;
+    node_t root = xmlDocGetRootElement(doc);
+    foreach (disk, xml_child(root, "devices"), "disk") {
+        node_t source = xml_child(disk, "source"), driver = xml_child(disk, "driver");
+        if (driver == NULL || !xml_attr_is(source, "file", record->path))
+            continue;
+        set_attribute(source, "file", record->copy);
+        set_attribute(driver, "type", format);
+        xmlNode *backing = (xmlNode *)xml_child(disk, "backingStore");
+        xmlUnlinkNode(backing);
+        xmlFreeNode(backing);
+    }
+    _cleanup_(freep) char *merged = xml_dump(root);
+    _cleanup_dom_ virDomainPtr defined = virDomainDefineXML(virDomainGetConnect(dom), merged);
+    return defined != NULL ? 0 : libvirt_error(err, "cannot change the VM's definition back");
+}

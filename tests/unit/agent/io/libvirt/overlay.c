@@ -1,0 +1,229 @@
+/* The obstacles to an overlay that a host sees, and the overlay of a VM that is shut off. The VM is
+ * one of libvirt's test driver, and its disks are real files. */
+#include "tests/lib/test.h"
+
+#include <unistd.h>
+
+#include "agent/io/libvirt/storage/overlay.h"
+#include "agent/io/libvirt/storage/overlay_obstacles.h"
+#include "agent/io/libvirt/storage/overlay_offline.h"
+#include "proto/base/texts.h"
+
+#define UUID "00000000-0000-4000-8000-000000000001"
+#define OVERLAY "disk" OVERLAY_SUFFIX
+
+static char directory[] = "/tmp/skein-overlay-XXXXXX";
+static char *disk, *overlay;
+static virConnectPtr conn;
+static virDomainPtr dom;
+
+static void run(const char *command)
+{
+    assert_int_equal(system(command), 0); /* NOLINT(cert-env33-c): it prepares the files */
+}
+
+/* With a format, the disk is under its overlay. */
+static char *format_vm(const char *path, const char *format)
+{
+    _cleanup_(freep) char *below =
+        xasprintf("<backingStore type='file'><format type='%s'/><source file='%s'/></backingStore>",
+                  or_empty(format), disk);
+    return xasprintf("<domain type='test'><name>db</name><uuid>" UUID "</uuid>"
+                     "<memory>1024</memory><os><type>hvm</type></os><devices><disk type='file'>"
+                     "<driver type='qcow2'/><source file='%s'/>%s<target dev='vda'/></disk>"
+                     "</devices></domain>",
+                     path, format != NULL ? below : "");
+}
+
+static void define(const char *path, const char *format)
+{
+    _cleanup_(freep) char *xml = format_vm(path, format);
+    libvirt_domp(&dom);
+    dom = virDomainDefineXML(conn, xml);
+    assert_non_null(dom);
+}
+
+static int set_up(void **state _unused_)
+{
+    strcpy(directory + strlen(directory) - 6, "XXXXXX");
+    assert_non_null(mkdtemp(directory));
+    disk = xasprintf("%s/disk", directory);
+    overlay = xasprintf("%s/" OVERLAY, directory);
+    file_records_open(NULL);
+    conn = virConnectOpen("test:///default");
+    assert_non_null(conn);
+    define(disk, NULL);
+    return chdir(directory);
+}
+
+static int tear_down(void **state _unused_)
+{
+    _cleanup_(freep) char *command = xasprintf("rm -r %s", directory);
+    file_record_forget(overlay);
+    virDomainFree(TAKE_PTR(dom));
+    virConnectClose(conn);
+    free(disk);
+    free(overlay);
+    return chdir("/") < 0 ? -1 : system(command); /* NOLINT(cert-env33-c) */
+}
+
+/* ---- obstacles ---- */
+
+static void expect_obstacle(const char *lock_manager, size_t n_pools, const char *words)
+{
+    Skein__HostCapability home = SKEIN__HOST_CAPABILITY__INIT;
+    Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT;
+    Skein__DiskImage image = SKEIN__DISK_IMAGE__INIT, *images = &image;
+    struct host_pool pool = {.xml = {.type = (char *)"dir", .path = directory}};
+    const struct host_pools pools = {.items = &pool, .n = n_pools, .mounts = (char *)""};
+    _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, 0);
+    home.lock_manager = (char *)lock_manager;
+    image.target = (char *)"vda";
+    image.path = disk;
+    vm.uuid = (char *)UUID;
+    vm.disks = &images;
+    vm.n_disks = 1;
+    overlay_obstacles_describe(dom, text, &home, &pools,
+                               &(struct domain_xml){.vm = &vm, .active = true});
+    if (strstr(vm.overlay_obstacle, words) == NULL)
+        fail_msg("the obstacle is \"%s\"", vm.overlay_obstacle);
+    free(vm.overlay_obstacle);
+}
+
+static void host_finds_its_own_obstacles(void **state _unused_)
+{
+    assert_int_equal(virDomainCreate(dom), 0);
+    run("touch file; ln -s file disk");
+    expect_obstacle("sanlock", 1, "lock manager");
+    expect_obstacle("lockd", 0, "not in a storage pool");
+    expect_obstacle("lockd", 1, "symbolic link");
+    run("mv file disk; touch " OVERLAY);
+    expect_obstacle("none", 1, "another file has the name");
+    define("/another/disk", NULL);
+    expect_obstacle("none", 1, "persistent definition");
+    assert_int_equal(virDomainUndefine(dom), 0);
+    expect_obstacle("none", 1, "transient");
+}
+
+static void old_apparmor_allows_one_disk(void **state _unused_)
+{
+    static const char apparmor[] = "<seclabel type='dynamic' model='apparmor'/>";
+    static const char selinux[] = "<seclabel type='dynamic' model='selinux'/>";
+    assert_false(overlay_obstacles_has_apparmor_defect(apparmor, 11003000, 1));
+    assert_true(overlay_obstacles_has_apparmor_defect(apparmor, 11003000, 2));
+    assert_false(overlay_obstacles_has_apparmor_defect(apparmor, 12001000, 2));
+    assert_false(overlay_obstacles_has_apparmor_defect(selinux, 11003000, 2));
+}
+
+/* ---- a VM that is shut off ---- */
+
+/* The overlay has a write and a zeroed range, and its header names another backing file. */
+static void make_overlay(const char *format, struct file_record *ret)
+{
+    struct err err;
+    _cleanup_(freep) char *create =
+        xasprintf("qemu-img create -q -f %s disk 4M && qemu-io -f %s -c 'write -q -P 1 0 4M' "
+                  "disk && cp disk decoy && cp disk old && chmod 440 disk",
+                  format, format);
+    _cleanup_(freep) char *write = xasprintf(
+        "qemu-img create -q -f qcow2 -F %s -b decoy new && qemu-io -c 'write -q -P 2 1M 4k' "
+        "-c 'write -q -zu 2M 1M' new && cat new >" OVERLAY " && qemu-img convert new expected",
+        format);
+    run(create);
+    assert_ok(overlay_create(&(struct hv_move){.uuid = UUID, .vm = "db"}, disk, &err), &err);
+    run(write);
+    assert_true(file_record_get(overlay, ret));
+    define(overlay, format);
+}
+
+static void check_merge(const char *format)
+{
+    struct file_record record;
+    struct err err = {0};
+    int rc;
+    make_overlay(format, &record);
+    while ((rc = overlay_offline_commit(&record, format, &err)) > 0)
+        usleep(1000);
+    assert_ok(rc, &err);
+    _cleanup_(freep) char *compare =
+        xasprintf("qemu-img compare -q -f %s -F raw disk expected", format);
+    run(compare);
+    run("cmp decoy old && cmp new " OVERLAY " && test $(stat -c %a disk) = 440");
+
+    assert_ok(overlay_offline_redefine(dom, &record, format, &err), &err);
+    _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, 0);
+    _cleanup_(disk_chains_done) struct disk_chains chains = {0};
+    assert_ok(disk_chains_parse(text, &chains, &err), &err);
+    assert_int_equal(chains.items[0].n_layers, 1);
+    assert_string_equal(chains.items[0].layers[0].path, disk);
+    assert_string_equal(chains.items[0].layers[0].format, format);
+}
+
+static void raw_disk_is_merged_offline(void **state _unused_)
+{
+    check_merge("raw");
+}
+
+static void qcow2_disk_is_merged_offline(void **state _unused_)
+{
+    check_merge("qcow2");
+}
+
+static void expect_start_to_be_refused(void)
+{
+    struct err err;
+    define(disk, NULL);
+    assert_err(overlay_prepare_start(NULL, conn, UUID, &err), &err, ERR_CONFLICT,
+               "without its latest writes");
+    run("test -s " OVERLAY " && cmp disk old");
+}
+
+/* The same state follows if libvirtd dies within the snapshot, and forgets the overlay. */
+static void start_never_bypasses_an_overlay(void **state _unused_)
+{
+    struct file_record record;
+    make_overlay("raw", &record);
+    expect_start_to_be_refused();
+}
+
+static void overlay_that_was_written_after_its_merge_stays(void **state _unused_)
+{
+    struct file_record record;
+    struct err err;
+    make_overlay("raw", &record);
+    file_record_seal(&record);
+    record.is_merged = true;
+    assert_ok(file_record_put(&record, &err), &err);
+    run("qemu-io -c 'write -q -P 3 0 4k' " OVERLAY);
+    expect_start_to_be_refused();
+}
+
+static void only_the_recorded_overlay_is_hidden(void **state _unused_)
+{
+    struct file_record record;
+    struct err err;
+    make_overlay("raw", &record);
+    for (size_t n_layers = 1; n_layers <= 2; n_layers++) {
+        _cleanup_(freep) char *text = format_vm(n_layers == 1 ? overlay : "/backup", "raw");
+        _cleanup_(disk_chains_done) struct disk_chains chains = {0};
+        assert_ok(disk_chains_parse(text, &chains, &err), &err);
+        overlay_hide(&chains);
+        assert_int_equal(chains.items[0].n_layers, n_layers);
+    }
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(host_finds_its_own_obstacles),
+        cmocka_unit_test(old_apparmor_allows_one_disk),
+        TEST(raw_disk_is_merged_offline),
+        TEST(qcow2_disk_is_merged_offline),
+        TEST(start_never_bypasses_an_overlay),
+        TEST(overlay_that_was_written_after_its_merge_stays),
+        TEST(only_the_recorded_overlay_is_hidden),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
