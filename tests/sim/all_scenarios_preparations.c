@@ -6,6 +6,15 @@
 
 static void give_local_disks(struct sim *s)
 {
+    static char *offers[] = {(char *)"directory:" DISKS_POOL " /images"};
+    static char *directories[] = {(char *)"/images"};
+    for (int host = 0; host < s->n_hosts; host++) {
+        Skein__HostCapability *capability = &s->hosts[host].own_capability;
+        capability->offers = offers;
+        capability->pool_directories = directories;
+        capability->n_offers = capability->n_pool_directories = 1;
+        CODEC_SET(capability, checks_disks, true);
+    }
     for (int vm = 0; vm < s->n_vms; vm++) {
         s->all->vms[vm].kind = KIND_LOCAL_DISK;
         s->all->vms[vm].moves_by_difference = true;
@@ -109,6 +118,7 @@ static void preparation_obeys_keep_copies(struct sim *s)
     EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s}}", "type", "config-set", "values",
                                     "storage.keep_copies", "off")));
     EXPECT(s, !try_preparation(s, 0, HV1));
+    EXPECT(s, strstr(text_of(s->all->answer, "error.message"), "storage.keep_copies") != NULL);
 }
 
 const struct all_scenario all_preparation_scenarios[] = {

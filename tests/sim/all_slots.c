@@ -125,7 +125,8 @@ bool all_has_reached_limit(const struct sim *s, const struct plan *p,
                            const struct plan_move *wanted)
 {
     if (wanted->type != PLAN_MIGRATE)
-        return wanted->type == PLAN_START && is_host_taken(s, wanted);
+        return (wanted->type == PLAN_START || wanted->type == PLAN_PREPARE_COPY) &&
+               is_host_taken(s, wanted);
     /* A rolling step staggers the migrations of one source, and has a limit of its own
      * (docs/development/migration-scheduling.md). */
     if (wanted->how.concurrent > 0 &&

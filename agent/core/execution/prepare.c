@@ -24,14 +24,16 @@ static void begin(struct exec *e, struct action *a, struct step *s)
 
 static void looked(struct exec *e, struct action *a, struct step *s, const struct hv_seen *seen)
 {
-    const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, a->record->uuid);
+    const Skein__VmDetail *vm;
     struct err err;
     if (!seen->present) {
         err_set(&err, ERR_CANCELLED, "%s is no longer on %s", a->record->vm, a->record->from);
         action_undone(a, s, &err);
         return;
     }
-    if (vm == NULL || vm->pending) /* the next look may find it examined */
+    /* The next look may find it examined. */
+    if (reports_recall_vm(view_find(e->view, s->conf->host), a->record->uuid, &vm) != TRI_YES ||
+        vm->pending)
         return;
     if (difference_check_preparation(vm, &err) < 0) {
         action_undone(a, s, &err);

@@ -23,7 +23,8 @@ static const unsigned plan_next[] = {
     [SKEIN__PLAN_STATE__PLAN_ONGOING] =
         BIT(SKEIN__PLAN_STATE__PLAN_PAUSED) | BIT(SKEIN__PLAN_STATE__PLAN_CANCELLING) |
         BIT(SKEIN__PLAN_STATE__PLAN_ROLLING_BACK) | BIT(SKEIN__PLAN_STATE__PLAN_SUCCEEDED) |
-        BIT(SKEIN__PLAN_STATE__PLAN_PARTIAL) | BIT(SKEIN__PLAN_STATE__PLAN_FAILED),
+        BIT(SKEIN__PLAN_STATE__PLAN_PARTIAL) | BIT(SKEIN__PLAN_STATE__PLAN_FAILED) |
+        BIT(SKEIN__PLAN_STATE__PLAN_CANCELLED),
     [SKEIN__PLAN_STATE__PLAN_PAUSED] =
         BIT(SKEIN__PLAN_STATE__PLAN_ONGOING) | BIT(SKEIN__PLAN_STATE__PLAN_CANCELLING) |
         BIT(SKEIN__PLAN_STATE__PLAN_ROLLING_BACK) | BIT(SKEIN__PLAN_STATE__PLAN_SUCCEEDED) |
@@ -228,6 +229,11 @@ Skein__PlanState plan_outcome(const struct plan *p)
     if (succeeded + skipped == p->body->n_moves)
         return SKEIN__PLAN_STATE__PLAN_SUCCEEDED;
     if (p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING)
+        return SKEIN__PLAN_STATE__PLAN_CANCELLED;
+    /* A preparation is meant to give way, so that is no failure. */
+    if (p->state == SKEIN__PLAN_STATE__PLAN_ONGOING &&
+        p->body->moves[0].type == PLAN_PREPARE_COPY &&
+        plan_count(p, SKEIN__ACTION_STATE__ACTION_CANCELLED) > 0)
         return SKEIN__PLAN_STATE__PLAN_CANCELLED;
     return succeeded > 0 ? SKEIN__PLAN_STATE__PLAN_PARTIAL : SKEIN__PLAN_STATE__PLAN_FAILED;
 }

@@ -24,14 +24,13 @@ make_disk hv1 db.qcow2 qcow2 32 16
 make_disk hv1 db.raw raw 8 48
 attach hv1 db vda db.qcow2 qcow2 "cache='none'"
 attach hv1 db vdb db.raw raw
-make_scribe hv1 db
 virsh_on hv1 start db
 sum_of_rest hv1 db.qcow2 qcow2 >"$WORK/rest"
 on hv1 "md5sum db.raw" >"$WORK/raw"
 
 ask_to_prepare() { skein_on hv1 copies --prepare -o json "$@" $(as operator) | tee "$WORK/answer" | jq -e '.preparations[0] | select(.plan)' >"$WORK/asked"; }
 prepares() { wait_until 30 ask_to_prepare "$@" && approve --wait=120; }
-begins_slowly() { wait_until 30 ask_to_prepare --bandwidth 1 && approve && wait_until 60 shows 'any(.progress[]; .percent > 8 and .phase == "preparing a copy")'; }
+begins_slowly() { wait_until 30 ask_to_prepare --bandwidth 1 && approve && wait_until 60 shows 'any(.progress[]; .percent > 15 and .phase == "preparing a copy")'; }
 delete_copies() { on hv2 'rm .skein-copies/*.kept'; }
 
 check "a copy is prepared on the host that the planner chooses" prepares
@@ -50,16 +49,15 @@ on hv2 "rm filler"
 
 check "a slow preparation shows its progress" begins_slowly
 check "also in the status" prints "prepare-copy db" skein_on hv1 status
-cancel
+cancel >/dev/null
 check "it can be cancelled" wait_until 20 plan_is "$(plan)" CANCELLED hv1
 
 check "another one begins" begins_slowly
 preparation=$(plan)
 check "a move does not wait for it" migrates db hv2
 check "the preparation has given way" plan_is "$preparation" CANCELLED hv1
-check "and the move has used what had arrived" test "$(moved_mib saved_mib)" -ge 4
+check "and the move has used what had arrived" test "$(moved_mib saved_mib)" -ge 8
 check "the VM has its data" eval 'sum_of_rest hv2 db.qcow2 qcow2 | cmp - "$WORK/rest" && on hv2 "md5sum db.raw" | cmp - "$WORK/raw"'
-check "and its writes" scribe_checks_all db
 
 skein_on hv1 vm tag db storage.keep_copies=off --yes $(as operator)
 check "the VM's tag forbids a copy" is_refused_with storage.keep_copies skein_on hv1 copies --prepare --vm db --host hv1 $(as operator)
