@@ -245,6 +245,8 @@ static bool qcow2_is_blank(int fd, const struct image *image, off_t *budget)
     size_t n = 0;
     _cleanup_(freep) uint64_t *tables = read_at(fd, h, sizeof h, 0) ? read_l1(fd, h, &n) : NULL;
     _cleanup_(freep) uint8_t *l2 = xmalloc(image->cluster_size);
+    if (image->backing[0] != '\0' && n > 0) /* even zeros hide the data of a backing file */
+        return false;
     for (size_t i = 0; tables != NULL && i < n; i++) {
         *budget -= (off_t)image->cluster_size * 16; /* each entry costs a system call */
         if (*budget < 0 || !read_at(fd, l2, image->cluster_size, tables[i]))

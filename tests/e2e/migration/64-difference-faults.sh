@@ -107,6 +107,7 @@ has_one_home() {
     echo "${found[*]}" | tee "$WORK/home"
     ((${#found[@]} == 1))
 }
+is_started() { guest_is db "$home" || virsh_on "$home" start db; } # Skein starts it too after a power cut
 has_its_definition() { definition "$home" db | sort | diff - "$WORK/definition"; }
 is_on_own_files() { has_no_overlay hv1 && has_no_overlay hv2 && has_no_overlay hv3 && has_its_definition; }
 
@@ -122,8 +123,8 @@ try_draw() {
     check "$draw: one host has the VM" wait_until 30 has_one_home
     home=$(<"$WORK/home")
     if [ "$(virsh_on "$home" domstate db)" = "shut off" ]; then
-        check "$draw: the VM is shut off on its own files" wait_until 40 is_on_own_files
-        check "$draw: the VM starts again" virsh_on "$home" start db
+        check "$draw: the VM returns to its own files before it starts" wait_until 40 is_on_own_files
+        check "$draw: the VM starts again" wait_until 10 is_started
     fi
     check "$draw: the VM is on its own files, with its definition" wait_until 40 is_on_own_files
     check "$draw: the guest has lost no write" scribe_has_lost_nothing db

@@ -94,16 +94,16 @@ check "the guest finds all of its writes" scribe_checks_all db
 wait_until 20 has_copy hv2 db.raw
 freeze
 virsh_on hv1 destroy db
-definition hv1 db >"$WORK/overlaid.xml"
 virsh_on hv1 define /dev/stdin <"$WORK/old.xml"
+on hv1 "touch -r db.raw /run/frozen; touch db.raw" # as if the VM had run without its overlay
 thaw
 check "the health names an overlay that the definition bypasses" wait_until 60 finding SKEIN_OVERLAY_LEFT
 check "the VM does not move" wait_until 20 is_refused_with BLOCK_JOB skein_on hv1 migrate --copy-storage db hv2 $(as operator)
 wait_until 30 plan_ended "$(plan)" hv1
 wait_until 30 ask_to_start
 check "and Skein does not start it" is_refused_with "without its latest writes" approve --wait=60
-virsh_on hv1 define /dev/stdin <"$WORK/overlaid.xml"
-check "once the definition names it again, it is merged" wait_until 30 is_back
+on hv1 "touch -r /run/frozen db.raw"
+check "it is merged if the disk has not changed since" wait_until 30 is_back
 virsh_on hv1 start db
 check "with all writes" scribe_checks_all db
 

@@ -283,19 +283,42 @@ static int merge_offline(virDomainPtr dom, const struct disk_chain *chain,
     return 1;
 }
 
-static bool has_unmerged_writes(const struct file_record *record)
+/* An interrupted snapshot leaves an overlay that is empty, or that libvirt has only formatted. */
+static bool is_unwritten(const char *path)
 {
     struct stat st;
-    bool is_empty = stat(record->path, &st) == 0 && st.st_size == 0;
-    return !is_empty && !is_in_disk(record);
+    struct image image;
+    if (stat(path, &st) == 0 && st.st_size == 0)
+        return true;
+    if (files_is_locked(path)) /* QEMU may not have flushed its writes */
+        return false;
+    return image_read(path, "qcow2", IMAGE_BLANK, &image) && image.blank;
+}
+
+static bool has_unmerged_writes(const struct file_record *record)
+{
+    return !is_in_disk(record) && !is_unwritten(record->path);
+}
+
+/* A crash within the snapshot, or older XML, leaves a definition that bypasses the overlay. Returns
+ * the disk's chain if that can still be undone. */
+static const struct disk_chain *find_bypass(const struct owner *o, const struct file_record *record)
+{
+    const struct disk_chain *chain = find_user(&o->persistent, record->copy);
+    if (o->seen.state != SKEIN__VM_STATE__VM_STOPPED || chain == NULL || chain->n_layers != 1)
+        return NULL;
+    if (chain->layers[0].format == NULL || virDomainHasManagedSaveImage(o->dom, 0) != 0)
+        return NULL;
+    return has_unmerged_writes(record) && overlay_offline_is_current(record) ? chain : NULL;
 }
 
 static int delete_unused(virConnectPtr conn, const struct file_record *record, struct err *err)
 {
+    bool has_writes = has_unmerged_writes(record);
     /* A libvirtd that dies within the snapshot can leave QEMU on an overlay that it forgets. */
-    if (has_unmerged_writes(record) && files_is_locked(record->path))
+    if (has_writes && files_is_locked(record->path))
         return err_set(err, ERR_CONFLICT, "QEMU has it open, but libvirt does not know that");
-    if (has_unmerged_writes(record))
+    if (has_writes)
         return err_set(err, ERR_CONFLICT, "the VM's definition does not name it");
     if (host_file_delete(conn, record->path, err) < 0)
         return -(int)err->code;
@@ -334,6 +357,11 @@ static int take_step(virConnectPtr conn, const char *path, struct err *err)
     const struct disk_chain *chain = find_user(&o.live, path);
     if (chain == NULL && find_user(&o.persistent, path) != NULL)
         return err_set(err, ERR_CONFLICT, "only the VM's persistent definition names it");
+    const struct disk_chain *bypass = chain == NULL ? find_bypass(&o, &record) : NULL;
+    if (bypass != NULL)
+        return overlay_offline_restore(o.dom, &record, bypass->layers[0].format, err) < 0
+                   ? -(int)err->code
+                   : 1;
     if (chain == NULL)
         return delete_unused(conn, &record, err);
     if (check_chain(chain, &record, err) < 0)

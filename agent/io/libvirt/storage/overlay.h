@@ -9,7 +9,8 @@
  * |---------------------------------------------------|-------------------------------------------|
  * | runs on the overlay                               | Commit into the disk, and then pivot.     |
  * | is shut off on the overlay                        | Commit it, and change the definition back.|
- * | names it nowhere, and it is merged or still empty | Delete it.                                |
+ * | is shut off on the disk, which is still frozen    | Define it on the overlay again.           |
+ * | names it nowhere, and it is merged or unwritten   | Delete it.                                |
  * | anything else                                     | Keep it, and report that as a finding.    |
  *
  * The functions are thread-safe. */

@@ -15,6 +15,8 @@
 #include "proto/canon.h"
 
 #define COMMIT_TIMEOUT_MS 3600000
+/* An older time on the disk can be that of a restored backup, or of a clock that was reset. */
+#define FROZEN_WITHIN_S 60
 
 struct commit {
     struct commit *next;
@@ -154,13 +156,39 @@ int overlay_offline_commit(struct file_record *record, const char *format, struc
     return 0;
 }
 
+bool overlay_offline_is_current(const struct file_record *record)
+{
+    struct stat disk, overlay;
+    if (stat(record->copy, &disk) < 0 || stat(record->path, &overlay) < 0)
+        return false;
+    if (disk.st_mtime < record->since / 1000 - FROZEN_WITHIN_S)
+        return false;
+    if (disk.st_mtime != overlay.st_mtime)
+        return disk.st_mtime < overlay.st_mtime;
+    return disk.st_mtim.tv_nsec <= overlay.st_mtim.tv_nsec;
+}
+
+/* ---- the definition ---- */
+
+struct layer {
+    const char *path, *format;
+};
+
 static void set_attribute(node_t n, const char *name, const char *value)
 {
     REQUIRE(xmlSetProp((xmlNode *)n, (const xmlChar *)name, (const xmlChar *)value) != NULL);
 }
 
-int overlay_offline_redefine(virDomainPtr dom, const struct file_record *record, const char *format,
-                             struct err *err)
+static node_t add_child(node_t parent, const char *name, const char *attribute, const char *value)
+{
+    node_t child = xmlNewChild((xmlNode *)parent, NULL, (const xmlChar *)name, NULL);
+    set_attribute(child, attribute, value);
+    return child;
+}
+
+/* Gives the disk whose file is `old` this top layer, and the one below it unless that is NULL. */
+static int replace_layers(virDomainPtr dom, const char *old, struct layer top,
+                          const struct layer *below, struct err *err)
 {
     _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;
     _cleanup_(freep) char *text =
@@ -170,17 +198,55 @@ int overlay_offline_redefine(virDomainPtr dom, const struct file_record *record,
     if (xml_parse("the VM's definition", text, "domain", &doc, err) < 0)
         return -(int)err->code;
     node_t root = xmlDocGetRootElement(doc);
+    bool is_found = false;
     foreach (disk, xml_child(root, "devices"), "disk") {
         node_t source = xml_child(disk, "source"), driver = xml_child(disk, "driver");
-        if (driver == NULL || !xml_attr_is(source, "file", record->path))
+        if (driver == NULL || !xml_attr_is(source, "file", old))
             continue;
-        set_attribute(source, "file", record->copy);
-        set_attribute(driver, "type", format);
+        is_found = true;
+        set_attribute(source, "file", top.path);
+        set_attribute(driver, "type", top.format);
         xmlNode *backing = (xmlNode *)xml_child(disk, "backingStore");
         xmlUnlinkNode(backing);
         xmlFreeNode(backing);
+        if (below == NULL)
+            continue;
+        node_t added = add_child(disk, "backingStore", "type", "file");
+        add_child(added, "format", "type", below->format);
+        add_child(added, "source", "file", below->path);
     }
-    _cleanup_(freep) char *merged = xml_dump(root);
-    _cleanup_dom_ virDomainPtr defined = virDomainDefineXML(virDomainGetConnect(dom), merged);
-    return defined != NULL ? 0 : libvirt_error(err, "cannot change the VM's definition back");
+    if (!is_found)
+        return err_set(err, ERR_CONFLICT, "the VM's definition does not name %s", old);
+    _cleanup_(freep) char *changed = xml_dump(root);
+    _cleanup_dom_ virDomainPtr defined = virDomainDefineXML(virDomainGetConnect(dom), changed);
+    return defined != NULL ? 0 : libvirt_error(err, "cannot change the VM's definition");
+}
+
+int overlay_offline_redefine(virDomainPtr dom, const struct file_record *record, const char *format,
+                             struct err *err)
+{
+    return replace_layers(dom, record->path, (struct layer){record->copy, format}, NULL, err);
+}
+
+static bool runs_without_overlay(virDomainPtr dom, const struct file_record *record)
+{
+    _cleanup_(disk_chains_done) struct disk_chains live = {0};
+    _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, 0);
+    if (text == NULL || disk_chains_parse(text, &live, &(struct err){0}) < 0)
+        return false;
+    for (size_t i = 0; i < live.n; i++)
+        if (text_is(live.items[i].layers[0].path, record->copy))
+            return true;
+    return false;
+}
+
+int overlay_offline_restore(virDomainPtr dom, const struct file_record *record, const char *format,
+                            struct err *err)
+{
+    const struct layer overlay = {record->path, "qcow2"}, disk = {record->copy, format};
+    if (replace_layers(dom, disk.path, overlay, &disk, err) < 0)
+        return -(int)err->code;
+    /* Another tool has just started the VM, so the overlay would hide newer writes. */
+    return runs_without_overlay(dom, record) ? replace_layers(dom, overlay.path, disk, NULL, err)
+                                             : 0;
 }

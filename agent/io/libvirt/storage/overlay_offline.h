@@ -15,4 +15,10 @@ int overlay_offline_commit(struct file_record *record, const char *format, struc
 int overlay_offline_redefine(virDomainPtr dom, const struct file_record *record, const char *format,
                              struct err *err);
 
+/* Returns true if nothing has written to the disk since the overlay took the guest's writes. */
+bool overlay_offline_is_current(const struct file_record *record);
+/* Makes the definition name the overlay again, on top of the disk. */
+int overlay_offline_restore(virDomainPtr dom, const struct file_record *record, const char *format,
+                            struct err *err);
+
 #endif

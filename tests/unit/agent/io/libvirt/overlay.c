@@ -4,6 +4,7 @@
 
 #include <unistd.h>
 
+#include "agent/io/host/storage/image.h"
 #include "agent/io/libvirt/storage/overlay.h"
 #include "agent/io/libvirt/storage/overlay_obstacles.h"
 #include "agent/io/libvirt/storage/overlay_offline.h"
@@ -173,12 +174,12 @@ static void expect_start_to_be_refused(void)
 {
     struct err err;
     define(disk, NULL);
+    run("touch -d '1 hour' disk"); /* the VM has run without its overlay */
     assert_err(overlay_prepare_start(NULL, conn, UUID, &err), &err, ERR_CONFLICT,
                "without its latest writes");
     run("test -s " OVERLAY " && cmp disk old");
 }
 
-/* The same state follows if libvirtd dies within the snapshot, and forgets the overlay. */
 static void start_never_bypasses_an_overlay(void **state _unused_)
 {
     struct file_record record;
@@ -196,6 +197,36 @@ static void overlay_that_was_written_after_its_merge_stays(void **state _unused_
     assert_ok(file_record_put(&record, &err), &err);
     run("qemu-io -c 'write -q -P 3 0 4k' " OVERLAY);
     expect_start_to_be_refused();
+}
+
+/* The same state follows if libvirtd dies within the snapshot, and forgets the overlay. */
+static void bypassed_overlay_is_restored_only_on_a_frozen_disk(void **state _unused_)
+{
+    struct file_record record;
+    struct err err;
+    make_overlay("raw", &record);
+    define(disk, NULL);
+    assert_true(overlay_offline_is_current(&record));
+    assert_ok(overlay_offline_restore(dom, &record, "raw", &err), &err);
+    _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, 0);
+    _cleanup_(disk_chains_done) struct disk_chains chains = {0};
+    assert_ok(disk_chains_parse(text, &chains, &err), &err);
+    assert_int_equal(chains.items[0].n_layers, 2);
+    assert_string_equal(chains.items[0].layers[0].path, overlay);
+    assert_string_equal(chains.items[0].layers[1].format, "raw");
+    run("touch -d '1 hour' disk");
+    assert_false(overlay_offline_is_current(&record));
+    run("touch -d '1 hour ago' disk");
+    assert_false(overlay_offline_is_current(&record));
+}
+
+static void overlay_with_only_zeros_is_not_blank(void **state _unused_)
+{
+    struct image image;
+    run("truncate -s 4M disk && qemu-img create -q -f qcow2 -F raw -b disk " OVERLAY);
+    assert_true(image_read(overlay, "qcow2", IMAGE_BLANK, &image) && image.blank);
+    run("qemu-io -c 'write -q -z 0 64k' " OVERLAY);
+    assert_true(image_read(overlay, "qcow2", IMAGE_BLANK, &image) && !image.blank);
 }
 
 static void only_the_recorded_overlay_is_hidden(void **state _unused_)
@@ -223,6 +254,8 @@ int main(void)
         TEST(qcow2_disk_is_merged_offline),
         TEST(start_never_bypasses_an_overlay),
         TEST(overlay_that_was_written_after_its_merge_stays),
+        TEST(bypassed_overlay_is_restored_only_on_a_frozen_disk),
+        TEST(overlay_with_only_zeros_is_not_blank),
         TEST(only_the_recorded_overlay_is_hidden),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
