@@ -366,7 +366,8 @@ enum refusal_by {
     X(OUT_OF_REACH, OF_MOVE, PASSES, BY_DOCTOR, "libvirtd on the destination is unreachable",      \
       "enable libvirtd-tls.socket on the destination, and open its port")                          \
     X(PORTS_CLOSED, OF_MOVE, FINAL, BY_SOURCE,                                                     \
-      "the source cannot connect to the destination's QEMU migration ports",                       \
+      "the source cannot connect to the destination's QEMU migration ports, or to libvirt's port " \
+      "on the migration network (only advice)",                                                    \
       "allow the source to reach the destination's migration ports (see qemu.conf), or set a "     \
       "reachable migration.address on the destination")                                            \
     X(PEER_CERTIFICATE, OF_MOVE, FINAL, BY_DOCTOR,                                                 \

@@ -95,8 +95,8 @@
       "free space in the pool (see skein leftovers), or move a VM to another host or pool; for "   \
       "the sizes, run: skein host show @")                                                         \
     X(OVERLAY_LEFT, "warning", "an interrupted move has left an overlay on a VM's disk",           \
-      "do not delete the overlay or redefine VM @; start the VM if it is shut off, or see \"An "   \
-      "overlay remains\" in the manual")                                                           \
+      "do not delete the overlay or redefine VM @; if this lasts, see \"An overlay "               \
+      "remains\" in the manual")                                                                   \
     X(STORAGE_HUNG, "error", "a shared mount does not respond",                                    \
       "check the file server, and the network path to it from @")                                  \
     X(UPLINK_DOWN, "warning", "the uplink of a guest network is down",                             \

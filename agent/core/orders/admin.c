@@ -156,7 +156,7 @@ static int check_hold(const struct admin *a, const struct plan_body *body,
                       const struct plan_move *m, msec made_at, msec wall, struct err *err)
 {
     const Skein__Hold *h = admin_hold(a, m->uuid, wall);
-    if (h == NULL)
+    if (h == NULL || m->type == PLAN_PREPARE_COPY) /* a preparation does not disturb the VM */
         return 0;
     bool newer = made_at != 0 && (msec)h->since_ms > made_at;
     if (plan_move_overrides_holds(body, m) && !newer)
@@ -214,6 +214,9 @@ int admin_check_move(const struct admin *a, const struct plan_body *body, const 
     if (to != NULL && to->state == SKEIN__HOST_STATE__HOST_CORDONED &&
         plan_move_restarts_in_place(m))
         return 0;
+    if (m->type == PLAN_PREPARE_COPY && to != NULL && to->state != UP)
+        return err_set(err, ERR_CANCELLED, "%s accepts no copies: it was set to %s by %s", m->to,
+                       admin_state_name(to->state), to->vote->person);
     if (m->type == PLAN_COPY_STORAGE && strcmp(body->class, "user") != 0)
         return err_set(err, ERR_CANCELLED, "the disks of VM %s move only at a user's request",
                        m->vm);
@@ -222,13 +225,9 @@ int admin_check_move(const struct admin *a, const struct plan_body *body, const 
             err, ERR_CANCELLED,
             "VM %s must migrate over TLS, unless an admin grants an exception (skein vm except)",
             m->vm);
-    bool fills_host =
-        m->type == PLAN_MIGRATE || m->type == PLAN_START || m->type == PLAN_PREPARE_COPY;
-    if (to != NULL && to->state != UP && fills_host)
+    if (to != NULL && to->state != UP && (m->type == PLAN_MIGRATE || m->type == PLAN_START))
         return err_set(err, ERR_CANCELLED, "%s accepts no VMs: it was set to %s by %s", m->to,
                        admin_state_name(to->state), to->vote->person);
-    if (m->type == PLAN_PREPARE_COPY) /* it disturbs no VM that is held */
-        return 0;
     if (strcmp(body->policy, ADMIN_DRAIN_POLICY) == 0 && !plan_move_is_power(m) &&
         knows(a, m->from) && !admin_drains(a, m->from) && !makes_room_for_drain(a, body, m))
         return err_set(err, ERR_CANCELLED, "%s is not being drained any more", m->from);
