@@ -82,6 +82,12 @@ static const struct table_column columns[] = {
     {"TO DO", .cell = remedy_cell, .wrap = true},
 };
 
+static bool has_problems(const json_t *answer)
+{
+    return json_array_size(json_at(answer, "findings")) > 0 ||
+           text_at(answer, "wake_card.obstacle") != NULL;
+}
+
 static void print_wake_card(const json_t *card)
 {
     if (card == NULL)
@@ -98,7 +104,7 @@ static void print_wake_card(const json_t *card)
 static void print_findings(const json_t *answer, const char *none)
 {
     const json_t *findings = json_at(answer, "findings");
-    if (json_array_size(findings) == 0)
+    if (!has_problems(answer))
         puts(none);
     table_print_all(stdout, columns, ARRAY_SIZE(columns), findings, false);
     plan_print_cautions(stdout, answer);
@@ -195,5 +201,5 @@ CLI_COMMAND(
         cli_print_json(answer);
     else
         print_findings(answer, none);
-    return json_array_size(json_object_get(answer, "findings")) > 0 ? 1 : 0;
+    return has_problems(answer) ? 1 : 0;
 }
