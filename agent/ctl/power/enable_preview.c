@@ -6,6 +6,7 @@
 #include "agent/ctl/power/local_disks.h"
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/model/write_budget.h"
+#include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
@@ -247,10 +248,17 @@ static void print_copies(const struct enabling *e)
                 "    On average, this writes up to %lld GiB a day to each host (" WRITE_BUDGET_KEY
                 ").\n",
                 (long long)e->model->limits.write_budget_gib);
-    if (e->disks != NULL) {
-        _cleanup_(freep) char *text = power_local_disks_describe(e->disks);
-        steps_print(&e->steps, "    %s\n", text);
-    }
+    if (e->disks == NULL)
+        return;
+    _cleanup_(freep) char *text = power_local_disks_describe(e->disks);
+    const json_t *hosts = json_at(e->disks, "hosts");
+    steps_print(&e->steps, "    %s\n    To copy the disks in the background first, run: ", text);
+    if (json_array_size(hosts) == 1)
+        steps_print(
+            &e->steps, "%s\n",
+            SHELL("skein copies --prepare --from %s", json_string_value(json_array_get(hosts, 0))));
+    else
+        steps_print(&e->steps, "skein copies --prepare\n");
 }
 
 static void print_tests(const struct enabling *e)

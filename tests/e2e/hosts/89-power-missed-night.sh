@@ -20,6 +20,7 @@ check "a dry run names the host that can sleep" prints "1 of 3 hosts can sleep a
 check "and estimates the saving" grep -E "Expected saving .* 11. W" "$WORK/preview"
 check "the stopped VMs need that host by day" omits "never need" cat "$WORK/preview"
 check "it states the write budget" prints "up to 200 GiB a day" cat "$WORK/preview"
+check "and offers to prepare the copies" prints "skein copies --prepare" cat "$WORK/preview"
 check "nothing restarts without protected VMs" omits "restarts" cat "$WORK/preview"
 check "--yes copies no disk" is_refused_with "add --copy-disks" admin power enable --yes "${NIGHT[@]}"
 check "power saving is switched on" admin power enable --yes --copy-disks "${NIGHT[@]}"
