@@ -90,7 +90,10 @@ spend_day() {
     wait_until 60 is_calm developers_run 0
     if [ "$event" = late ]; then
         skip_to 20:30
+        # The voters convert the two hours to real time once, so they would outlast days at the slow speed.
+        sim ctl speed 600
         admin vm start --yes --wait --for 2h dev1
+        sim ctl speed 20
     fi
 }
 
