@@ -57,15 +57,24 @@ def children_seconds() -> float:
     return usage.ru_utime + usage.ru_stime
 
 
+def includes(new: Any, old: Any) -> bool:
+    """Returns true if the new result equals the old one, apart from members that it has gained."""
+    if isinstance(new, dict) and isinstance(old, dict):
+        return all(key in new and includes(new[key], value) for key, value in old.items())
+    if isinstance(new, list) and isinstance(old, list):
+        return len(new) == len(old) and all(map(includes, new, old))
+    return bool(new == old)
+
+
 def measure(program: str, arguments: list[str]) -> tuple[float, Json]:
-    """Returns the CPU time and the result, without the members that only one of the builds may have."""
+    """Returns the CPU time and the result."""
     before = children_seconds()
     done = subprocess.run([program, "policy", *arguments, "balance", "-o", "json"], capture_output=True, check=True)
     seconds = children_seconds() - before
     result = json.loads(done.stdout)
     if arguments[0] == "check":
         return seconds, {key: result[0]["settling"][key] for key in ("settles", "moves", "standbys", "errors")}
-    return seconds, {key: value for key, value in result.items() if key not in ("policy", "policies", "cpu_seconds", "unmet")}
+    return seconds, {key: value for key, value in result.items() if key != "cpu_seconds"}
 
 
 def main() -> int:
@@ -81,9 +90,10 @@ def main() -> int:
                 old_seconds, old_result = measure(args.baseline, arguments)
                 seconds, result = measure(args.skein, arguments)
                 ratio = seconds / old_seconds
+                is_equal = includes(result, old_result)
                 print(f"{arguments[0]:8} {n_vms:3} VMs: {seconds:.2f} s instead of {old_seconds:.2f} s, "
-                      f"ratio {ratio:.2f}, {'equal' if result == old_result else 'DIFFERENT'} results", flush=True)
-                if ratio > TARGET or result != old_result:
+                      f"ratio {ratio:.2f}, {'equal' if is_equal else 'DIFFERENT'} results", flush=True)
+                if ratio > TARGET or not is_equal:
                     status = 1
     return status
 
