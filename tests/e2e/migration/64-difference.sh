@@ -65,8 +65,10 @@ wait_until 20 has_copy hv2 db.raw
 freeze
 check "the overlay is as private as the disk" on hv1 "test \$(stat -c %a $OVERLAY) = 600"
 check "no other VM can write to the frozen disk" is_refused_with lock virsh_on hv1 create /run/other.xml
-cancel
+cancel & # the agent may be waiting for skein-hostd, and then answers only after the thaw
+sleep 2
 thaw
+wait $!
 check "after a cancellation, the VM returns to its own file" wait_until 30 is_back
 check "with its data" is_whole hv1
 
