@@ -36,6 +36,8 @@ attach hv1 db vda db.qcow2 qcow2
 attach hv1 db vdb db.raw raw
 on hv1 "chown nobody:backup $FILES; chmod 440 db.raw; setfacl -m g:games:r db.qcow2"
 sums hv1 >"$WORK/sums"
+has_both_disks() { skein_on hv1 vm list -o json | jq -e 'any(.vms[]; .name == "db" and .local_disk_mib >= 60)'; }
+wait_until 30 has_both_disks
 
 # ---- an interrupted move
 wait_until 30 ask --bandwidth 4 db hv2

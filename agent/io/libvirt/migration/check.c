@@ -361,8 +361,12 @@ static void examine_definition(const struct hv_move *move, const struct subject 
 static void examine_way_of_files(const struct libvirt *lv, const struct subject *s,
                                  const struct hv_move *move, struct hv_findings *f)
 {
+    static const struct migration_choice full_copy = {.storage = MIGRATE_STORAGE_ALL};
     struct err closed;
-    if (s->d.vm->local_disk_mib == 0 || libvirt_peer_check_for_files(lv, move, &closed) == 0)
+    bool sends_files = false;
+    for (size_t i = 0; i < s->d.vm->n_disks; i++)
+        sends_files |= disk_is_copied(s->d.vm->disks[i], &full_copy);
+    if (!sends_files || libvirt_peer_check_for_files(lv, move, &closed) == 0)
         return;
     finding_advise(f, "PORTS_CLOSED",
                    "open port " LIBVIRT_TLS_PORT " of the destination on the migration network",
