@@ -560,18 +560,17 @@ void reserve_hv(struct reserve *r, struct step *s, const struct hv_result *resul
     h->job = 0;
     if (h->state == HOLD_ADMIT)
         replace_copy(&h->address_seal, result->address_seal);
+    bool is_migration = !is_start(h->record) && !is_preparation(h);
     if (h->state == HOLD_EXPIRED) {
         expired_seen(r, s, h, result);
     } else if (result->err.code != ERR_OK) {
         hold_refuse(r, s, h, &result->err);
-    } else if (is_preparation(h)) {
-        hold_keep(r, s, h);
-    } else if (h->state == HOLD_ADMIT && s->conf->firewall && !is_start(h->record)) {
+    } else if (h->state == HOLD_ADMIT && s->conf->firewall && is_migration) {
         struct hv_job job = firewall_job(s, h, HV_OPEN);
         h->state = HOLD_OPEN;
         h->job = effect_job(s, OWNER_RESERVE, &job);
         h->job_mono = s->now.mono;
-    } else if (h->state == HOLD_ADMIT || h->state == HOLD_OPEN) {
+    } else if (is_preparation(h) || h->state == HOLD_ADMIT || h->state == HOLD_OPEN) {
         hold_keep(r, s, h);
     } else if (h->state == HOLD_OBSERVE && result->detail != NULL) {
         Skein__HostDetail *d = step_own_detail(s, result->detail);
