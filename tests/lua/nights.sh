@@ -94,4 +94,10 @@ jq -n '{schema: "skein.snapshot/1", taken_at: "2026-11-24T23:00:00Z", seed: 1,
 make peak "$policies/night_consolidation.lua" "$tmp/peak.snapshot"
 is peak '[.body.steps[].actions[] | select(.from == "hv3").vm] | join(" ")' db
 
+# web fits on hv1 only just above the usual limit of a relief.
+jq '.hosts[0].cpu.used_cores = 8.4 | .hosts[1].cpu.used_cores = 9 | del(.vms[] | select(.name == "db")) |
+    (.vms[] | select(.name == "web")).cpu_used_cores = 4.1' "$tmp/peak.snapshot" >"$tmp/tight.snapshot"
+make tight "$policies/night_consolidation.lua" "$tmp/tight.snapshot"
+is tight '[.body.steps[].actions[] | .vm + " " + .to] | join(", ")' "web hv1"
+
 exit $failed

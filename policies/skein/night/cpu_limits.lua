@@ -20,12 +20,21 @@ function M.for_packing(p, ahead)
     }
 end
 
+-- Returns true if no host can wake, and no VM of these hosts fits elsewhere within the usual limit.
+local function is_stuck(c, ahead, strained)
+    if #hosts.asleep(c) > 0 then return false end
+    local most = hosts.up(c):max(function(h) return ahead.room(h, hosts.relieved(c.params)) or 0 end) or 0
+    local function fits(vm) return vm.state == "running" and (ahead.vm(vm) or 0) <= most end
+    return not strained:any(function(h) return h.vms:any(fits) end)
+end
+
 -- Returns the CPU limit for a relief. If a host is saturated and the whole cluster is busy, the limit is higher,
--- because waking a host takes minutes.
+-- because waking a host takes minutes. The same applies if the host would otherwise stay saturated.
 function M.for_relief(c, ahead, strained)
     local p = c.params
     local lacks_room = hosts.up(c):sum(function(h) return ahead.room(h, p.cpu_target) or 0 end) < 0
-    local level = lacks_room and strained:any(hosts.is_saturated) and p.wake_above - 1 or hosts.relieved(p)
+    local fills_hosts = strained:any(hosts.is_saturated) and (lacks_room or is_stuck(c, ahead, strained))
+    local level = fills_hosts and p.wake_above - 1 or hosts.relieved(p)
     return {
         unit = "cores",
         load = function(vm) -- a nearly idle VM is not worth a move
