@@ -107,6 +107,17 @@ static void shutdown_is_no_longer_wanted(struct sim *s)
     expect_vm_to_keep_running(s, 0);
 }
 
+static void shutdown_outlasts_silent_host(struct sim *s)
+{
+    approve_shutdown(s);
+    run_for(s, NOTICE_S * 1000 - 30000);
+    s->hosts[HV4].libvirt_down_until = s->now + 3 * MINUTE;
+    run_for(s, MINUTE);
+    set(s, "tag.host.hv1/now", NULL);
+    run_for(s, 4 * MINUTE);
+    EXPECT(s, ha_running_on(s, 0) >= 0 && ha_running_on(s, 1) >= 0);
+}
+
 /* The policy is evaluated while its plan waits, which must not replace the plan. */
 static void shutdown_is_still_wanted(struct sim *s)
 {
@@ -373,6 +384,8 @@ const struct all_scenario all_policy_scenarios[] = {
     {"shutdown-of-reverted-policy", 4, "", "44", .play = shutdown_of_reverted_policy,
      .arrange = require_notice},
     {"shutdown-is-no-longer-wanted", 4, "", "44", .play = shutdown_is_no_longer_wanted,
+     .arrange = require_notice},
+    {"shutdown-outlasts-silent-host", 4, "", "44", .play = shutdown_outlasts_silent_host,
      .arrange = require_notice},
     {"shutdown-is-still-wanted", 4, "", "44", .play = shutdown_is_still_wanted,
      .arrange = require_notice},

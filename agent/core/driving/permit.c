@@ -25,6 +25,7 @@
 /* After a failed attempt, the manager has this time to finish with the VM or correct its records.
  */
 #define MANAGER_CLEANUP_MS 60000
+#define SHUTDOWN_HOST_WAIT_MS 30000 /* outlasts a restart of the agent or of libvirt */
 
 enum vm_place driver_find_vm(const struct drive *v, const char **ret_host)
 {
@@ -468,6 +469,12 @@ static int check_shutdown_is_current(const struct drive *v, struct err *err)
     const struct plan_move *m = v->i->move;
     if (!plan_move_stops(m) || !plan_move_is_policy_power(v->p->body, m))
         return 0;
+    /* Nor can it withdraw a plan that has begun, so such a plan does not wait for its host. */
+    bool has_waited = !is_within(v->s->now.wall, v->p->changed_at, SHUTDOWN_HOST_WAIT_MS);
+    if (has_waited && !v->p->body->emergency && !facts_hypervisor_works(v, m->from) &&
+        term_knows_fleet(v->driver->term, v->s, v->view))
+        return err_set(err, ERR_CONFLICT, "%s does not respond, so the policy decides again",
+                       m->from);
     const Skein__VmRecord *vm = ha_vm(state_ha(v->state), m->uuid);
     if (vm == NULL)
         return 0;
