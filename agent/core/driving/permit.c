@@ -342,7 +342,10 @@ static bool occupies_needed_slot(const struct drive *v)
 bool driver_outcome_holds_up_plan(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
-    if (facts_hypervisor_works(v, m->from) && facts_hypervisor_works(v, m->to))
+    /* Two working hosts settle the outcome soon, unless a user has deleted the VM. */
+    const struct run *r = v->run;
+    bool is_on_neither = r->from.known && !r->from.present && r->to.known && !r->to.present;
+    if (facts_hypervisor_works(v, m->from) && facts_hypervisor_works(v, m->to) && !is_on_neither)
         return false;
     /* QEMU continues without the source's agent, and still uses the link. */
     if (facts_hypervisor_works(v, m->to) && v->run->to.known && v->run->to.job)
