@@ -155,7 +155,7 @@ static void check_vm(struct sim *s, int vm, const json_t *health, msec elapsed)
     if (s->ha->vms[vm].shut_down)
         v->is_given_up = true;
     else if (host >= 0 && is_start_known(s, vm, host))
-        v->is_given_up = false;
+        v->is_given_up = v->is_start_unreported = false;
     bool is_wanted = !v->is_given_up && !v->is_deleted && !all_may_rest(s, vm);
     bool is_hidden = is_wanted && host < 0;
     JSON_EACH (finding, health)

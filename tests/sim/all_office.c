@@ -74,6 +74,7 @@ void all_note_office_start(struct sim *s, int vm, bool by_skein)
     struct all_vm *v = &s->all->vms[vm];
     if (v->is_resting && !by_skein)
         v->works_late = true;
+    v->is_start_unreported = v->is_resting && by_skein;
     v->is_resting = false;
 }
 
@@ -107,6 +108,9 @@ void all_advance_office(struct sim *s)
     for (int vm = 0; vm < s->n_vms; vm++) {
         struct all_vm *v = &s->all->vms[vm];
         struct ha_sim_vm *guest = &s->ha->vms[vm];
+        /* For the cluster, a start that a power loss has hidden has not happened. */
+        if (v->is_start_unreported && ha_running_on(s, vm) < 0)
+            v->is_resting = true;
         if (v->is_resting && (is_kept_off_by_user(s, vm) || is_start_under_way(s, vm)))
             v->kept_off_at = all_wall(s);
         /* Nobody can tell a user's shutdown from the one that the policy has requested. */
