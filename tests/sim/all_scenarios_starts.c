@@ -123,6 +123,20 @@ static void restart_loses_its_destination(struct sim *s)
     EXPECT_WITHIN(s, 4 * MINUTE, ha_running_on(s, 0) == HV1);
 }
 
+/* The host loses power before it has reported either the shutdown or the deletion. */
+static void unprotected_vm_is_gone_at_cluster_start(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[HV4], 2 * MINUTE);
+    world_set(s, HV4, 0, (struct dom){0});
+    s->all->vms[0].is_deleted = true;
+    shut_cluster_down(s);
+    run_for(s, 4 * MINUTE);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    run_for(s, 2 * MINUTE);
+    EXPECT(s, !has_progress(s, "start of the cluster", "guests"));
+    EXPECT(s, ha_running_on(s, 1) == HV4 && has_finding(s, "SKEIN_VMS_DOWN"));
+}
+
 static void vm_is_deleted_while_cluster_is_down(struct sim *s)
 {
     shut_cluster_down(s);
@@ -141,6 +155,8 @@ static void vm_is_deleted_while_cluster_is_down(struct sim *s)
 const struct all_scenario all_start_scenarios[] = {
     {"restart-loses-its-destination", 5, "ha", "4", .play = restart_loses_its_destination,
      .arrange = delay_restarts_on_hv5},
+    {"unprotected-vm-is-gone-at-cluster-start", 4, "", "44",
+     .play = unprotected_vm_is_gone_at_cluster_start},
     {"vm-is-deleted-while-cluster-is-down", 4, "ha", "44",
      .play = vm_is_deleted_while_cluster_is_down},
     {"unprotected-vm-keeps-crashing", 4, "", "4", .play = unprotected_vm_keeps_crashing},

@@ -187,6 +187,17 @@ static bool awaits_outcome_of_disk_move(const struct round *r, const Skein__VmRe
     return disk_move_check_restart(r->state, vm, &(struct err){0}) < 0;
 }
 
+/* Only high availability can start a VM that its host no longer has. The VM remains down, so the
+ * health reports it, and it starts if its definition returns. */
+static bool is_gone_from_host(const struct round *r, const Skein__VmRecord *vm)
+{
+    if (vm->protect || vm->n_holders > 0 || desired_get_turn(vm) != CLUSTER_TURN(START))
+        return false;
+    const struct view_host *h = view_find(r->view, vm->host);
+    msec ordered_at = reports_since_wall(r->s, (msec)r->power->vote->at_ms);
+    return reports_has_vm(h, r->s, vm->uuid, ordered_at) == TRI_NO;
+}
+
 static void plan_start(struct round *r)
 {
     r->step.ends = true;
@@ -198,7 +209,7 @@ static void plan_start(struct round *r)
         if (desired_get_turn(vm) == CLUSTER_TURN(NONE))
             continue;
         r->step.ends = false;
-        if (vm->missing || awaits_outcome_of_disk_move(r, vm)) {
+        if (vm->missing || is_gone_from_host(r, vm) || awaits_outcome_of_disk_move(r, vm)) {
             add_uuid(r->step.done, &r->step.n_done, vm);
             continue;
         }
