@@ -3,6 +3,7 @@
 #include "agent/core/api/reasons.h"
 #include "agent/core/api/vm_history.h"
 #include "agent/core/api/vm_run_reasons.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/orders/storage.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/progress/progress.h"
@@ -31,8 +32,12 @@ static void add_place(const struct subject *s)
     _cleanup_(buf_done) struct buf load = {0};
     _cleanup_json_ json_t *hosts = NULL;
     const char *host = text_or(s->vm, "host", "?");
+    enum host_condition condition =
+        reports_judge_by_name(s->c->view, s->c->state, s->c->step, host);
     if (json_path_equals(s->vm, "availability", "unknown"))
         buf_adds(&load, ", which does not report its VMs");
+    else if (condition == CONDITION_UNREACHABLE || condition == CONDITION_OFF)
+        buf_addf(&load, ", which %s", reports_describe(condition));
     else if (api_show_hosts(s->c, &(struct api_request){.query = ""}, &hosts, &(struct err){0}) ==
              0)
         reasons_describe_load(json_find_object_by_string(json_at(hosts, "hosts"), "name", host),

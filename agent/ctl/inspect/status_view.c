@@ -6,6 +6,7 @@
 #include "agent/ctl/show/text.h"
 #include "planner/core/site_report.h"
 #include "proto/base/shell.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 /* Lines of each list; with the fixed lines at most 24. */
@@ -121,7 +122,11 @@ static void print_roll(FILE *to, const json_t *roll)
     JSON_EACH (host, json_object_get(roll, "hosts")) {
         const char *stage = text_of(host, "stage");
         updated += strcmp(stage, "done") == 0 && !json_path_is_true(host, "failed");
-        if (turn.len == 0 && (strcmp(stage, "draining") == 0 || strcmp(stage, "working") == 0))
+        if (turn.len > 0 || !list_has_word("draining working", ' ', stage))
+            continue;
+        if (json_path_is_true(host, "failed"))
+            buf_addf(&turn, ", %s has failed", text_or(host, "host", "?"));
+        else
             buf_addf(&turn, ", %s is %s", text_or(host, "host", "?"), stage);
     }
     if (n > 0)
@@ -193,8 +198,9 @@ static void print_moves(FILE *to, const json_t *status)
         if (i >= MOVES_LINES)
             continue;
         _cleanup_(freep) char *action = text_action(move, 0);
-        fprintf(to, "  %s%s  %s", json_path_equals(move, "type", "prepare-copy") ? "prepare-copy " : "",
-                action, text_or(move, "state", "?"));
+        fprintf(to, "  %s%s  %s",
+                json_path_equals(move, "type", "prepare-copy") ? "prepare-copy " : "", action,
+                text_or(move, "state", "?"));
         if (number_at(move, "percent") != QUANTITY_UNKNOWN)
             fprintf(to, "  %lld %%", (long long)number_at(move, "percent"));
         if (number_at(move, "eta_ms") != QUANTITY_UNKNOWN)

@@ -77,6 +77,9 @@ static int choose_hosts(const struct cli *cli, const struct start_args *a, const
         if (cli->n_operands > 0 || strcmp(state, "up") == 0 || strcmp(state, "cordoned") == 0 ||
             strcmp(state, "standby") == 0)
             json_array_append(names, json_object_get(host, "name"));
+        else if (strcmp(state, "unknown") == 0)
+            return err_set(err, ERR_UNAVAILABLE,
+                           "the state of %s is not known yet; try again, or name the hosts", name);
         else
             fprintf(stderr, "skipping host %s, whose state is %s\n", name, state);
     }
