@@ -39,6 +39,10 @@ fleet "$asleep"' | .hosts[3].tags.standby = "keep"'
 plans ""
 write p 'function P.prefer(c, vm, host) return host.name == "h4" end'
 explains "vm1 prefers h4, which is in standby"
+fleet "$asleep"
+write p 'function P.prefer(c, vm, host) return host.name == "h4" end function P.plan(c) c:wake("h4") end'
+"$skein" policy eval "${on[@]}" -o json "$tmp/p.lua" >"$tmp/eval.json"
+is eval .health.unmet null
 write p 'function P.prefer(c, vm, host) return -host.cpu.util / 100 end'
 "$skein" policy eval "${on[@]}" -o json "$tmp/p.lua" >"$tmp/eval.json"
 is eval .health.errors 0

@@ -241,14 +241,16 @@ static milli rate_if_up(struct shared *s, int vm, int host)
 }
 
 /* A preference wakes no host, because it would undo every consolidation. */
-static void find_preferred_sleeper(struct shared *s, int vm, milli best_awake,
+static void find_preferred_sleeper(const struct evaluation *e, int vm, milli best_awake,
                                    char ret[FIT_TEXT_MAX])
 {
+    struct shared *s = e->shared;
     const struct model *m = s->conf.model;
     /* A host in standby has no measurements, so an error is not the policy's fault. */
     const struct hook_health health = s->own->policy.health[HOOK_PREFER];
     for (int h = 0; h < m->n_hosts && ret[0] == '\0'; h++) {
-        if (m->hosts[h].state != HOST_STANDBY)
+        bool is_woken_by_plan = e->objective.wake != NULL && e->objective.wake[h];
+        if (m->hosts[h].state != HOST_STANDBY || is_woken_by_plan)
             continue;
         if (shared_preference(s, s->own, vm, h) >= best_awake + SHARED_POINT)
             sandbox_text(ret, FIT_TEXT_MAX,
@@ -307,7 +309,7 @@ static void add_preference(struct wishes *w, struct known_ratings *known, int vm
         return;
     struct ratings ratings = rate_hosts(w, known, same, vm);
     milli best = ratings.best;
-    find_preferred_sleeper(s, vm, MAX(here, best), known->sleeper);
+    find_preferred_sleeper(w->e, vm, MAX(here, best), known->sleeper);
     for (int h = 0; h < m->n_hosts; h++)
         better[h] = ratings.points[h] >= here + SHARED_POINT;
     ratings.vm_class = classify(w, known, vm); /* the policy may have read further fields */
