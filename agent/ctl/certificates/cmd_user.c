@@ -10,7 +10,6 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/finding.h"
-#include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/show/table.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
@@ -407,18 +406,19 @@ static int restore_high_availability(struct job *j, const struct signer *signer,
     return 0;
 }
 
-static int restore_shutdown_drains(struct job *j, const struct signer *signer, struct err *err)
+static int restore_orders(struct job *j, const struct signer *signer, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL, *orders = json_array();
     if (cli_call(&j->cli, "/v1/orders", NULL, &doc, err) < 0)
         return -(int)err->code;
     JSON_EACH (order, json_at(doc, "orders"))
-        if (json_path_equals(order, "person", j->name) && order_approves_shutdown_drains(order))
+        if (json_path_equals(order, "person", j->name) && json_path_is_true(order, "until_revoked"))
             json_array_append(orders, order);
     if (handover_orders(&j->cli, signer, orders, err) < 0)
         return -(int)err->code;
-    if (json_array_size(orders) > 0)
-        fputs("made drains automatic again with the new key\n", j->to);
+    JSON_EACH (order, orders)
+        fprintf(j->to, "made policy %s automatic again with the new key\n",
+                text_of(order, "policy"));
     return 0;
 }
 
@@ -433,9 +433,10 @@ static int restore_protection(struct job *j, const struct admin_request *by, str
     if (restore_high_availability(j, signer, err) < 0)
         return err_wrap(err, "the key is replaced, but high availability may have stopped (try: "
                              "skein ha status)");
-    if (restore_shutdown_drains(j, signer, err) < 0)
-        return err_wrap(err, "the key is replaced, but a host's shutdown may stop its VMs (try: "
-                             "skein policy auto maintenance_drain)");
+    if (restore_orders(j, signer, err) < 0)
+        return err_wrap(err,
+                        "the key is replaced, but policies and drains may no longer be automatic "
+                        "(try: skein policy list)");
     return 0;
 }
 

@@ -5,6 +5,7 @@
 #include "agent/ctl/config/bmcs.h"
 #include "agent/ctl/config/cmd_config_file.h"
 #include "agent/ctl/config/difference.h"
+#include "agent/ctl/policy/order_limits.h"
 #include "proto/json_write.h"
 
 #define PROGRESS_STEPS 20 /* between two lines of progress */
@@ -92,6 +93,20 @@ static int locate_step_error(const struct comparison *c, const json_t *step, str
                                       text_of(step, "item"), err);
 }
 
+static int check_order_removal(const struct comparison *c, const json_t *command, struct err *err)
+{
+    if (!json_path_equals(command, "type", "order-remove"))
+        return 0;
+    const json_t *order =
+        json_find_object_by_string(c->live.orders, "digest", text_of(command, "order"));
+    if (order_check_removal(order, err) == 0)
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "without automatic drains, a host's shutdown stops its VMs; add "
+                   "\"maintenance_drain: auto\" to the policies, or first run: skein policy manual "
+                   "--force maintenance_drain");
+}
+
 /* Has the leader check every command. Without a signer, the roles are not checked. */
 static int check_steps(const struct cli *cli, const struct comparison *c,
                        const struct signer *signer, struct err *err)
@@ -101,7 +116,8 @@ static int check_steps(const struct cli *cli, const struct comparison *c,
         return -(int)err->code;
     JSON_EACH (step, c->steps) {
         _cleanup_json_ json_t *result = NULL;
-        if (command_check(cli, user, json_at(step, "command"), &result, err) < 0)
+        if (check_order_removal(c, json_at(step, "command"), err) < 0 ||
+            command_check(cli, user, json_at(step, "command"), &result, err) < 0)
             return locate_step_error(c, step, err);
     }
     return 0;

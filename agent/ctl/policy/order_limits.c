@@ -77,7 +77,7 @@ int order_limits_version(const json_t *record, const char *name, const struct po
     return policy_version_check(name, params, ret, err);
 }
 
-bool order_approves_shutdown_drains(const json_t *order)
+static bool order_approves_shutdown_drains(const json_t *order)
 {
     if (!json_path_equals(order, "policy", "maintenance_drain"))
         return false;

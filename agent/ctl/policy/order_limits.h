@@ -45,9 +45,7 @@ int order_limits_record(const struct cli *cli, const char *name, json_t **ret, s
 int order_limits_version(const json_t *record, const char *name, const struct policy_params *params,
                          struct policy_version *ret, struct err *err);
 
-/* Returns true if this entry of GET /v1/orders is what lets a host migrate its VMs at shutdown. */
-bool order_approves_shutdown_drains(const json_t *order);
-/* Refuses the removal of such an order, if it is in force. */
+/* Refuses to remove this entry of GET /v1/orders if it lets a host migrate its VMs at shutdown. */
 int order_check_removal(const json_t *order, struct err *err);
 
 #endif

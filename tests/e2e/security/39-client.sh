@@ -84,6 +84,7 @@ rm "$OWN/admin.key" "$PKI/people/admin.key"
 check "a missing key is named" refused "$OWN/admin.key" by admin host list
 check "the identity directory recovers the admin" by admin user recover
 drains_are_automatic() { by admin policy list | has '^maintenance_drain .* auto '; }
+check "policies stay automatic" wait_until 10 automatic
 check "drains stay automatic" wait_until 10 drains_are_automatic
 check "and end only by force" wait_until 10 by admin policy manual --force maintenance_drain
 check "the new key signs" wait_until 10 by admin policy auto thermal_relief
