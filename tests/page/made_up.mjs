@@ -344,7 +344,7 @@ await run({
     await page.fill('#search', '')
     await page.check('text=Select all 10000')
     await page.click('text=Apply')
-    await shows(page, '#said', 'Select at most 100 VMs')
+    await shows(page, '#said', 'One signature covers at most 100 VMs')
     await looks(page, 'table of 10000')
     quiet(page)
     await page.close()

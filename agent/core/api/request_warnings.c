@@ -42,17 +42,26 @@ static void check_heat(const struct preview *p, const struct view_host *to)
                  to->name, or_empty(heat->verdict.reason));
 }
 
+static void check_migration_tags(const struct preview *p, const Skein__VmDetail *reported)
+{
+    Skein__VmDetail *tagged = tags_add_to_vm(state_settings(p->c->state), reported);
+    const Skein__VmDetail *vm = tagged != NULL ? tagged : reported;
+    for (size_t i = 0; i < vm->n_tags; i++) {
+        struct err doubt;
+        if (way_check_tag(or_empty(vm->tags[i]->key), or_empty(vm->tags[i]->value), &doubt) < 0)
+            api_warn(p->warnings, WARNING_NO_EFFECT, "%s: %s", or_empty(vm->name), doubt.msg);
+    }
+    skein__vm_detail__free_unpacked(tagged, NULL);
+}
+
 void preview_check_migration(const struct preview *p)
 {
     const struct view_host *from, *to = view_find(p->c->view, text_of(p->command, "to"));
     const Skein__VmDetail *vm = view_vm(p->c->view, text_of(p->command, "uuid"), &from);
-    struct err doubt;
     if (vm == NULL || json_path_is_true(p->command, "start"))
         return;
     check_holds(p, vm);
-    const char *way = tags_get_for_vm(state_settings(p->c->state), vm, WAY_TAG);
-    if (way != NULL && way_check_tag(WAY_TAG, way, &doubt) < 0)
-        api_warn(p->warnings, WARNING_NO_EFFECT, "%s: %s", or_empty(vm->name), doubt.msg);
+    check_migration_tags(p, vm);
     if (to != NULL && to != from && vm->state != SKEIN__VM_STATE__VM_STOPPED)
         check_heat(p, to);
 }

@@ -111,7 +111,7 @@ check "Ansible gets a host" prints "Create db3 on hv" terminal "ansible-playbook
 check "Ansible's lookup refuses a misspelt option" prints "has no option tag;" terminal \
     "sed 's/tags=/tag=/' place.yml >typo.yml && ! ansible-playbook -i localhost, typo.yml 2>&1"
 check "and reserves nothing in a dry run" terminal \
-    "sed \"s/'db3',/'db4', dry_run=true,/\" place.yml >dry.yml && ansible-playbook -i localhost, dry.yml && skein place --list >placements.txt && ! grep db4 placements.txt"
+    "sed \"s/'db3',/'db4', dry_run=true,/\" place.yml >dry.yml && ansible-playbook -i localhost, dry.yml && skein place --list >placements.txt && ! grep -w db4 placements.txt"
 query='{"name": "web4", "vcpus": "2", "memory_mib": "2048"}'
 check "Terraform's protocol has a URI" prints '"uri": "test://' terminal "skein vm place --terraform <<<'$query'"
 if [ -n "${SKEIN_TERRAFORM_PLUGINS-}" ]; then

@@ -53,7 +53,7 @@ check "logs: each documented event appears" wait_until 20 documented_events_appe
 
 guide capacity
 check "capacity: the cluster has N+1" prints "enough spare capacity" step "--mode secure"
-check "capacity: hosts are added and removed" prints "migrate db2" step "--add-host"
+check "capacity: hosts are added and removed" prints "db2  hv4 -> " step "--add-host"
 check "capacity: more VMs fit" prints "Hosts for the 5 VMs" step "skein vm place"
 
 guide tune-migration

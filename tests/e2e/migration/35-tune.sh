@@ -103,7 +103,7 @@ check "with page and tables" test "$(grep -c -e '^To: ops@example.org$' -e 'atta
 
 # ---- the tag with the settings
 check "a misspelt value is refused" exits 2 skein vm tag db1 skein.migration=zsdt $(as operator)
-check "a misspelt key is set with a warning" prints "warning: db1: the tag skein.migrations is not" skein vm tag db1 skein.migrations=xbzrle $(as operator)
+check "a misspelt key is set with a warning" prints "warning: the tag skein.migrations is not" skein vm tag db1 skein.migrations=xbzrle $(as operator)
 check "so is the tag of a host" prints "only on a VM" skein host tag hv1 skein.migration=xbzrle $(as operator)
 doctor() { skein doctor "$@" || [ $? = 1 ]; }
 check "the doctor warns for the VM" wait_until 10 prints "the tag skein.migrations is not" doctor db1 hv2
