@@ -85,10 +85,7 @@ check "the cluster says so" wait_until 40 shown
 
 # ---- upgraded
 
-upgraded() { # HOST [VARIABLE=VALUE]
-    sh_on "$1" 'rm ./*.deb' && give "$1" &&
-        machines net "$1" sh -c "cd /root; ${2-} apt-get install -qq -y ./skein_*.deb ./skein-agent_*.deb"
-}
+upgraded() { sh_on "$1" 'rm ./*.deb' && give "$1" && apt_install "$1"; }
 version=$(dpkg -f "$PACKAGES"/bookworm/skein_*.deb Version)
 answers() { on "$1" skein status -o json | jq -e --arg v "$version" '.version == $v and .planner != null'; }
 runs_new_agent() {
@@ -97,9 +94,8 @@ runs_new_agent() {
 }
 check "the root agent of hv2 is not upgraded" is_refused_with "runs as root" upgraded hv2
 check "the administrator finishes the separation" sh_on hv2 'eval "$(/usr/lib/skein/single-process | tail -n 1)"'
-check "a host whose shutdown would stop its VMs is not upgraded" is_refused_with "skein policy auto maintenance_drain" upgraded hv1
 for host in $HOSTS; do
-    check "$host is upgraded" upgraded "$host" SKEIN_NO_APPROVE_DRAINS=1
+    check "$host is upgraded" upgraded "$host"
     check "it runs the new program" wait_until 10 runs_new_agent "$host"
     check "its new agent is part of the cluster" wait_until 20 answers "$host"
 done

@@ -18,7 +18,6 @@ sleeping_host() { machines status | awk '$4 == "off" { print $1 }' | grep .; }
 voter_sleeps() { sleeping_host && shows 'any(.hosts[]; .voter and .state == "standby")' host list; }
 
 start_released_cluster
-check "drains need no approval, as the upgrade requires" skein policy auto --yes maintenance_drain
 check "power saving is switched on" skein power enable --yes --param reserve=standby \
     --param "windows=mon-sun 00:00-24:00" --param last_start=0s
 check "a voter enters standby" wait_until 100 voter_sleeps
