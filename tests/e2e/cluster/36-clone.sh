@@ -16,6 +16,7 @@ check "hv4 is up" wait_until 20 is_in hv4 up
 
 sim agent stop hv4
 as_user cp -a "$hosts/hv4" "$hosts/copy"
+as_user rm "$hosts/copy/state/consensus.db.identity" # unlike cp, a disk image keeps the birth times of its files
 as_user sed -i -e "s|hosts/hv4/|hosts/copy/|" -e "s|listen = \"127.$net.0.4:|listen = \"127.$net.0.44:|" "$hosts/copy/agent.conf"
 sim agent start hv4
 as_user "${SKEIN_BUILD:-$REPO/build}/bin/skein-agent" -c "$hosts/copy/agent.conf" >"$WORK/copy.log" 2>&1 &
