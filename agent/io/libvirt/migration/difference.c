@@ -197,7 +197,8 @@ int difference_prepare(struct libvirt *lv, virDomainPtr dom, const struct subjec
     const struct migration_choice *how = verbatim_choose_full_copy(s->d.vm);
     _cleanup_(difference_freep) struct difference *d = xcalloc(1, sizeof *d);
     *d = (struct difference){.dom = dom, .subject = s, .move = move};
-    if (disk_check_approved(&(struct disk_move){s->d.vm, how, move->to, NULL}, move->files, err) < 0 ||
+    if (disk_check_approved(&(struct disk_move){s->d.vm, how, move->to, NULL}, move->files, err) <
+            0 ||
         connect_to_destination(lv, d, err) < 0)
         return -(int)err->code;
     size_t n_open = open_patches(d, how);
