@@ -222,12 +222,14 @@ void action_free(struct action *a)
 /* ---- what is told of it ---- */
 
 /* Both hosts confirm every migration, and a copy's proof has to sync the whole disk. */
-#define USUAL_CONFIRMATION_MS 30000
+#define USUAL_CONFIRMATION_MS 3000
+#define USUAL_PROOF_MS 30000
 
 static bool is_confirming_success(const struct action *a, const struct step *s)
 {
     bool job_has_succeeded = a->record->has_downtime_ms && a->outcome.code == ERR_OK;
-    return job_has_succeeded && s->now.mono - a->since_mono < USUAL_CONFIRMATION_MS;
+    msec usual = a->proof.is_awaited ? USUAL_PROOF_MS : USUAL_CONFIRMATION_MS;
+    return job_has_succeeded && s->now.mono - a->since_mono < usual;
 }
 
 static Skein__ActionState told_state(const struct action *a, const struct step *s)
