@@ -194,6 +194,18 @@ int admission_check_policy(const struct state *state, const struct plan_body *bo
                    body->policy_digest, body->policy);
 }
 
+/* A policy would not have chosen the host, but a user may put a cordoned host into standby. */
+static int check_cordon_of_sleeper(const struct candidate *c, struct err *err)
+{
+    const Skein__HostAdmin *order = admin_host(state_admin(c->a->state), c->item->move->to);
+    if (!is_nonempty(c->p->body->policy) || order == NULL)
+        return 0;
+    if (order->state != SKEIN__HOST_STATE__HOST_CORDONED || (msec)order->since_ms < c->p->made_at)
+        return 0;
+    return err_set(err, ERR_CANCELLED, "%s stays up, because %s has cordoned it", order->host,
+                   order->vote->person);
+}
+
 /* Checks holds, cordons, withdrawn drains, stopped policies and hosts that must stay off. */
 static int check_user_commands(const struct candidate *c, struct admission *ret)
 {
@@ -204,6 +216,8 @@ static int check_user_commands(const struct candidate *c, struct admission *ret)
             0 ||
         admission_check_policy(state, body, &err) < 0)
         return err_set(&ret->why, ERR_CANCELLED, "%s", err.msg);
+    if (c->item->move->type == PLAN_STANDBY)
+        return check_cordon_of_sleeper(c, &ret->why);
     if (c->item->move->type == PLAN_WAKE)
         return state_check_power_on(state, c->item->move->to, c->p, &ret->why);
     return 0;
