@@ -193,6 +193,9 @@ static bool is_gone_from_host(const struct round *r, const Skein__VmRecord *vm)
 {
     if (vm->protect || vm->n_holders > 0 || desired_get_turn(vm) != CLUSTER_TURN(START))
         return false;
+    /* An offline migration removes the definition before the VM's record follows it. */
+    if (vm->state != HA_RECORD(INTERRUPTED) || vm->destination != NULL)
+        return false;
     const struct view_host *h = view_find(r->view, vm->host);
     msec ordered_at = reports_since_wall(r->s, (msec)r->power->vote->at_ms);
     return reports_has_vm(h, r->s, vm->uuid, ordered_at) == TRI_NO;
