@@ -48,8 +48,10 @@ void sim_mix(struct sim *s, const void *data, size_t len)
 
 int sim_host_index(const struct sim *s, const char *name)
 {
+    if (strncmp(name, "hv", 2) != 0)
+        return -1;
     int i = atoi(name + 2) - 1; /* "hv7" */
-    return name[0] == 'h' && i >= 0 && i < s->n_hosts ? i : -1;
+    return i >= 0 && i < s->n_hosts ? i : -1;
 }
 
 int sim_vm_index(const struct sim *s, const char *uuid)
