@@ -194,16 +194,17 @@ int admission_check_policy(const struct state *state, const struct plan_body *bo
                    body->policy_digest, body->policy);
 }
 
-/* A policy would not have chosen the host, but a user may put a cordoned host into standby. */
-static int check_cordon_of_sleeper(const struct candidate *c, struct err *err)
+/* Cancels a policy's standby if its host has been cordoned, drained or put into maintenance since
+ * the plan was made. A user may still put such a host into standby. */
+static int check_standby_host(const struct candidate *c, struct err *err)
 {
     const Skein__HostAdmin *order = admin_host(state_admin(c->a->state), c->item->move->to);
     if (!is_nonempty(c->p->body->policy) || order == NULL)
         return 0;
-    if (order->state != SKEIN__HOST_STATE__HOST_CORDONED || (msec)order->since_ms < c->p->made_at)
+    if (order->state == SKEIN__HOST_STATE__HOST_UP || (msec)order->since_ms < c->p->made_at)
         return 0;
-    return err_set(err, ERR_CANCELLED, "%s stays up, because %s has cordoned it", order->host,
-                   order->vote->person);
+    return err_set(err, ERR_CANCELLED, "%s stays up: it was set to %s by %s", order->host,
+                   admin_state_name(order->state), order->vote->person);
 }
 
 /* Checks holds, cordons, withdrawn drains, stopped policies and hosts that must stay off. */
@@ -217,7 +218,7 @@ static int check_user_commands(const struct candidate *c, struct admission *ret)
         admission_check_policy(state, body, &err) < 0)
         return err_set(&ret->why, ERR_CANCELLED, "%s", err.msg);
     if (c->item->move->type == PLAN_STANDBY)
-        return check_cordon_of_sleeper(c, &ret->why);
+        return check_standby_host(c, &ret->why);
     if (c->item->move->type == PLAN_WAKE)
         return state_check_power_on(state, c->item->move->to, c->p, &ret->why);
     return 0;
