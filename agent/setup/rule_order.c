@@ -107,7 +107,7 @@ static bool has_order(const json_t *rules, const json_t *wanted)
     return true;
 }
 
-/* libvirt deletes its rules by their text, so all rules can be moved, whoever owns them. */
+/* libvirt deletes its rules by their text, so both its rules and the user's can be moved. */
 static void plan_iptables(const char *name, const json_t *before, const json_t *now,
                           struct buf *script)
 {

@@ -1,6 +1,6 @@
 /* starts.h - which VMs the leader starts, and how. Pure.
  *
- * This is the only place that selects a VM for a start that nobody has requested. needs/starts.c
+ * This is the only place that selects a VM for a start without a request. needs/starts.c
  * plans all of them. There is more than one method, because the safety of a start rests on
  * different facts:
  *
