@@ -99,6 +99,15 @@ in_host() {
     nsenter -t "$init" -m -u -i -n -p -- "$@"
 }
 
+# in_host_files HOST CMD...: sees the host's files and its /proc, but is not one of its processes.
+# A standby stops all of those, so a command of in_host that is running then never returns.
+in_host_files() {
+    local init
+    init=$(host_init "$1") || die "host $1 is switched off"
+    shift
+    nsenter -t "$init" -m -- "$@"
+}
+
 mesh_ip() {
     echo "10.77.0.${1#hv}"
 }

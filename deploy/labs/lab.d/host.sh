@@ -126,7 +126,7 @@ host_wait() {
 host_process() {
     host_init "$1" >/dev/null || return 1
     # shellcheck disable=SC2016
-    in_host "$1" sh -c 'pid=$(cat "/run/$1.pid") && [ -d "/proc/$pid" ] && echo "$pid"' - "$2" 2>/dev/null
+    in_host_files "$1" sh -c 'pid=$(cat "/run/$1.pid") && [ -d "/proc/$pid" ] && echo "$pid"' - "$2" 2>/dev/null
 }
 
 libvirtd_start() {

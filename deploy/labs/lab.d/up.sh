@@ -205,7 +205,7 @@ yes_no() {
 status_host() {
     local host=$1 guests=0 power
     power=$(yes_no host_init "$host")
-    [ "$power" = false ] || guests=$(in_host "$host" sh -c 'ls /run/libvirt/qemu/*.xml 2>/dev/null | wc -l')
+    [ "$power" = false ] || guests=$(in_host_files "$host" sh -c 'ls /run/libvirt/qemu/*.xml 2>/dev/null | wc -l')
     printf '{"name":"%s","power":%s,"asleep":%s,"libvirtd":%s,"agent":%s,"guests":%d,"mesh":"%s","migration":"%s",' \
         "$host" "$power" "$(yes_no is_asleep "$host")" \
         "$(yes_no host_process "$host" libvirtd)" "$(yes_no host_process "$host" agent)" "$guests" \
