@@ -67,10 +67,12 @@ static enum tri runs_on_other_host(const struct hv_result *result)
         return TRI_UNKNOWN;
     if (!result->seen.present || result->seen.state == SKEIN__VM_STATE__VM_STOPPED)
         return TRI_NO;
-    /* A pause ends, and a job may be a migration to this host. */
-    if (result->seen.state != SKEIN__VM_STATE__VM_RUNNING || result->seen.job)
+    /* A migration may be one to this host. Any other job, such as a backup, changes nothing. */
+    if (result->seen.job && result->seen.job_name[0] == '\0')
         return TRI_UNKNOWN;
-    return TRI_YES;
+    if (result->seen.state == SKEIN__VM_STATE__VM_RUNNING || hv_paused_by_user(&result->seen))
+        return TRI_YES;
+    return TRI_UNKNOWN;
 }
 
 /* Returns true if the copy's check has ended. */

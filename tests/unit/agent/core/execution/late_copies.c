@@ -72,6 +72,22 @@ static void an_unclear_answer_is_asked_for_again(void **state _unused_)
     }
 }
 
+static void a_backup_or_a_users_pause_delays_nothing(void **state _unused_)
+{
+    static const struct hv_result answers[] = {
+        {.seen = {.present = true,
+                  .state = SKEIN__VM_STATE__VM_RUNNING,
+                  .job = true,
+                  .job_name = HV_JOB_BACKUP}},
+        {.seen = {.present = true, .state = SKEIN__VM_STATE__VM_PAUSED, .reason = HV_REASON_USER}},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(answers); i++) {
+        struct checks checks = play(answers[i], 901 * SECOND);
+        assert_int_equal(checks.n_looks, 1);
+        assert_int_equal(checks.n_destroyed, 1);
+    }
+}
+
 static void the_only_copy_keeps_running(void **state _unused_)
 {
     static const struct hv_result answers[] = {
@@ -96,6 +112,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_unclear_answer_is_asked_for_again),
+        cmocka_unit_test(a_backup_or_a_users_pause_delays_nothing),
         cmocka_unit_test(the_only_copy_keeps_running),
         cmocka_unit_test(users_decide_after_15_minutes),
     };
