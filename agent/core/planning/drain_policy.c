@@ -4,13 +4,18 @@
  *   1. the policy that the cluster setting policies.drain names;
  *   2. the user's most recently promoted policy that empties draining hosts;
  *   3. maintenance_drain.
- * Only Lua can tell whether a policy empties draining hosts, so the worker tries each version. */
+ * A host's shutdown cannot wait for an approval, so meanwhile maintenance_drain takes the place of
+ * a policy without a standing order, if it has one itself. Only Lua can tell whether a policy
+ * empties draining hosts, so the worker tries each version. */
 #include <stdio.h>
 
 #include "agent/core/planning/planning.h"
+#include "agent/core/state/automation.h"
 #include "planner/core/model/shipped.h"
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
+
+#define SHUTDOWN_DRAIN_MS (25 * (msec)60000) /* the timeout of skein-shutdown.service */
 
 static bool is_default(const struct evaluator *e)
 {
@@ -90,6 +95,44 @@ static const char *choose(const struct planning *planning, const struct state *s
     return newest != NULL ? newest->policy : ADMIN_DRAIN_POLICY;
 }
 
+static bool has_active_vm(const struct state *state, const char *host)
+{
+    Skein__VmRecord *const *vms;
+    for (size_t i = 0, n = ha_vms(state_ha(state), &vms); i < n; i++)
+        if (ha_holder(vms[i], host) != NULL)
+            return true;
+    return false;
+}
+
+/* The order of a shutdown lasts until its host returns, which can take days. */
+static bool is_shutdown_draining(const struct state *state, msec wall)
+{
+    Skein__HostAdmin *const *orders;
+    for (size_t i = 0, n = admin_hosts(state_admin(state), &orders); i < n; i++) {
+        if (!admin_is_taken(state_admin(state), orders[i]->host, ADMIN_SHUTDOWN))
+            continue;
+        bool is_recent = is_within(wall, (msec)orders[i]->since_ms, SHUTDOWN_DRAIN_MS);
+        if (is_recent && has_active_vm(state, orders[i]->host))
+            return true;
+    }
+    return false;
+}
+
+static bool is_automatic(const struct state *state, const char *policy, msec wall)
+{
+    _cleanup_(freep) struct automation *list = NULL;
+    size_t n = automation_list(state, wall, &list);
+    const struct automation *order = automation_of(list, n, policy);
+    return order != NULL && order->state >= AUTOMATION_EXPIRING;
+}
+
+static bool needs_default_for_shutdown(const struct state *state, const char *policy, msec wall)
+{
+    if (strcmp(policy, ADMIN_DRAIN_POLICY) == 0 || !is_shutdown_draining(state, wall))
+        return false;
+    return !is_automatic(state, policy, wall) && is_automatic(state, ADMIN_DRAIN_POLICY, wall);
+}
+
 /* Supersedes the waiting plans of the previous drain policy, which is no longer evaluated. */
 static void supersede_others(struct planning *planning, struct step *s, const struct state *state)
 {
@@ -111,6 +154,8 @@ void planning_choose_drain_policy(struct planning *planning, struct step *s,
     if (!planning_has_chosen_drain_policy(planning))
         return;
     const char *chosen = choose(planning, state);
+    if (needs_default_for_shutdown(state, chosen, s->now.wall))
+        chosen = ADMIN_DRAIN_POLICY;
     if (strcmp(chosen, planning_get_drain_policy(planning)) != 0) {
         snprintf(planning->drain_policy, sizeof planning->drain_policy, "%s", chosen);
         effect_trace(s, "duty: policy %s answers drains", chosen);

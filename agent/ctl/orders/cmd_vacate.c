@@ -188,7 +188,7 @@ static int vacate(const struct cli *cli, msec limit, struct err *err)
     _cleanup_json_ json_t *drains = NULL;
     cli_get(cli, "/v1/maintenance", &drains, &(struct err){0});
     const char *policy = text_or(drains, "policy", "maintenance_drain");
-    if (nobody_approves(cli, policy)) {
+    if (nobody_approves(cli, policy) && nobody_approves(cli, "maintenance_drain")) {
         tell_agent(cli, SIGUSR2, err);
         return err_set(err, ERR_DENIED,
                        "cannot drain %s, because no standing order approves drains; try: %s", host,
