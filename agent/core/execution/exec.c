@@ -603,13 +603,13 @@ void exec_reply(struct exec *e, struct step *s, const char *from, const Skein__R
 static bool end_tick(struct exec *e, struct action *a, struct step *s)
 {
     report_tick(e, a, s);
-    guest_check_watch(a, s);
+    bool is_probed = guest_check_watch(a, s);
     void (*watch)(struct action *, struct step *) = a->way != NULL ? a->way->watch : settle_watch;
     bool open = a->state == EXEC_NEEDS_OPERATOR && watch != NULL;
     if (open)
         watch(a, s);
     bool old = sat_sub(s->now.wall, (msec)a->record->ended_at_ms) > EXEC_KEEP;
-    if (open || !a->record->reported || !old)
+    if (open || is_probed || !a->record->reported || !old)
         return false;
     action_remove(e, s, a);
     return true;

@@ -61,10 +61,9 @@ static bool is_silent(const struct action *a, msec wall)
            sat_sub(wall, (msec)a->record->ended_at_ms) <= CONNECTIVITY_SILENCE_MS;
 }
 
-void guest_check_watch(struct action *a, struct step *s)
+bool guest_check_watch(struct action *a, struct step *s)
 {
-    if (is_silent(a, s->now.wall))
-        probe(a, s);
+    return is_silent(a, s->now.wall) && probe(a, s);
 }
 
 bool guest_check_hv(struct action *a, struct step *s, const struct hv_result *result)

@@ -15,8 +15,9 @@ void guest_check_prepare(const struct exec *e, struct action *a, const struct st
 bool guest_check_is_finished(struct action *a, struct step *s);
 bool guest_check_has_failed(const struct action *a);
 
-/* Keeps probing a silent guest after its action has ended, to notice a repair. */
-void guest_check_watch(struct action *a, struct step *s);
+/* Keeps probing a silent guest after its action has ended, to notice a repair. Returns true while
+ * it does, because the action's record must stay for that long. */
+bool guest_check_watch(struct action *a, struct step *s);
 
 /* Returns true if the result belongs to this action's probe. */
 bool guest_check_hv(struct action *a, struct step *s, const struct hv_result *result);

@@ -7,8 +7,9 @@
 
 struct fleet_model;
 
-/* How long a silent guest is reported. Its old host cannot always detect a repair. */
-#define CONNECTIVITY_SILENCE_MS ((msec)3600000)
+/* How long the old host probes a silent guest, which may have been deleted or have a new address.
+ */
+#define CONNECTIVITY_SILENCE_MS (30 * 24 * (msec)3600000)
 
 /* Returns NULL if nothing is known about the network. cap may be NULL. */
 const Skein__HostNetwork *connectivity_find(const Skein__HostCapability *cap, const char *name);
