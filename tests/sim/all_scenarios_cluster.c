@@ -1,4 +1,5 @@
 /* all_scenarios_cluster.c - the shutdown and the start of the whole cluster. See all_script.h. */
+#include "agent/core/state/cluster.h"
 #include "tests/sim/all_script.h"
 
 static void start_with_returning_host(struct sim *s)
@@ -47,6 +48,34 @@ static void guests_stop_after_start(struct sim *s)
 static void guests_stop_after_forced_shutdown(struct sim *s)
 {
     play_late_shutdown(s, true);
+}
+
+static void failing_cluster_start_is_reported(struct sim *s)
+{
+    shut_cluster_down(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV4) == 0);
+    run_for(s, ALL_NOTICED_MS);
+    s->faults = true;
+    s->ha->start_failures = 100000;
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_VM_NOT_STARTED"));
+    s->faults = false;
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) == HV4);
+}
+
+static void vm_starts_after_cluster_start_gave_up(struct sim *s)
+{
+    shut_cluster_down(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV4) == 0);
+    run_for(s, ALL_NOTICED_MS);
+    ha_power_off(s, &s->hosts[HV4], 5 * MINUTE);
+    run_for(s, ALL_NOTICED_MS);
+    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
+    force_for_hosts(s, "maintenance", HV4);
+    EXPECT_WITHIN(s, 2 * MINUTE, state_get_cluster_shutdown_or_start(s->witness) == NULL);
+    run_for(s, 5 * MINUTE);
+    send_for_hosts(s, "restore", HV4);
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) == HV4);
 }
 
 /* The VM cannot start on its host, so a user moves it while the cluster start still waits. */
@@ -239,6 +268,9 @@ const struct all_scenario all_cluster_scenarios[] = {
     {"guests-stop-after-start", 4, "", "444444", .play = guests_stop_after_start},
     {"guests-stop-after-forced-shutdown", 4, "", "444444",
      .play = guests_stop_after_forced_shutdown},
+    {"failing-cluster-start-is-reported", 4, "", "4", .play = failing_cluster_start_is_reported},
+    {"vm-starts-after-cluster-start-gave-up", 4, "", "4",
+     .play = vm_starts_after_cluster_start_gave_up},
     {"vm-moves-offline-during-start", 4, "", "4", .play = vm_moves_offline_during_start},
     {"vm-moves-offline-beside-former-host", 5, "", "4", .play = vm_moves_offline_beside_former_host,
      .arrange = slow_migrations},

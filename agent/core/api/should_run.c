@@ -3,12 +3,15 @@
 #include "agent/core/api/ha.h"
 #include "agent/core/api/vm_lists.h"
 #include "agent/core/ha/whole.h"
+#include "agent/core/leader/start_hosts.h"
 #include "agent/core/needs/needs.h"
+#include "agent/core/state/cluster.h"
 #include "agent/core/state/desired.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
 #define FINDINGS_MAX 20 /* one failed storage server can keep hundreds of VMs from starting */
+#define CLUSTER_START_MS 45000 /* after its turn, by when a VM has usually started */
 
 /* One finding for the n VMs of one host. */
 static void check_down_on_host(const struct api_context *c, Skein__VmRecord *const *vms, size_t n,
@@ -85,6 +88,29 @@ static void check_stopped_vms(const struct api_context *c, json_t *health)
     }
 }
 
+/* A host that is away has its own finding, and so has a protected VM. */
+static void check_cluster_start_on_host(const struct api_context *c, Skein__VmRecord *const *vms,
+                                        size_t n, json_t *health)
+{
+    _cleanup_(vm_names_done) struct vm_names names = {0};
+    const char *host = vms[0]->host;
+    if (start_hosts_judge(c->view, c->state, c->step, host) != START_HOST_READY)
+        return;
+    for (size_t i = 0; i < n; i++) {
+        if (vms[i]->protect || vms[i]->n_holders > 0 || ha_vm_is_down(vms[i]))
+            continue;
+        const Skein__DesiredState desired = desired_of(vms[i]);
+        if (desired.turn == CLUSTER_TURN(START) &&
+            sat_sub(c->step->now.wall, (msec)desired.changed_ms) >= CLUSTER_START_MS)
+            vm_names_add(&names, vms[i]);
+    }
+    if (names.n > 0)
+        api_add_finding(health, CHECK_VM_NOT_STARTED, host,
+                        json_sprintf("the cluster start has not started %zu %s on %s yet: %s; for "
+                                     "the cause, read the log of that host's agent",
+                                     names.n, vm_lists_noun(names.n), host, vm_names_text(&names)));
+}
+
 /* While hosts boot for the starts, the VMs that found no host are only waiting. */
 static void check_planning(const struct api_context *c, json_t *health)
 {
@@ -97,5 +123,8 @@ void api_check_vms_that_should_run(const struct api_context *c, json_t *health)
 {
     vm_lists_check_by_host(c, ha_down_vms, check_down_on_host, health);
     check_stopped_vms(c, health);
+    const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(c->state);
+    if (power != NULL && power->stage == POWER_STAGE(STARTING))
+        vm_lists_check_by_host(c, ha_vms, check_cluster_start_on_host, health);
     check_planning(c, health);
 }
