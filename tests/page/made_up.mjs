@@ -234,6 +234,20 @@ await run({
     quiet(page)
     await page.close()
   },
+  /** Only a host that sleeps at night is offered a restore without its VMs. */
+  async spare() {
+    answers = await answersOf(3)
+    const drain = { state: 'draining', vms: [], away: [], moving: 0, deadline: null, plans: [], blocked: [], person: 'olga', since: ago(1), reason: '' }
+    answers['/v1/maintenance'].hosts = [{ ...drain, host: 'hv2' }, { ...drain, host: 'hv3' }]
+    answers['/v1/power'].hosts[0].should_stay_empty = true
+    const page = await openConsole()
+    await go(page, '#/work')
+    await shows(page, 'main', 'leave it empty for power saving')
+    say(await page.getByText('leave it empty for power saving').count() === 1, 'one host can stay empty')
+    say(await page.getByText('migrate its VMs back').count() === 2, 'both can get their VMs back')
+    quiet(page)
+    await page.close()
+  },
   /** A hot and a dead host stand out in every colouring and size, and alarms come before policy output. */
   async trouble() {
     for (const n of [4, 30, 130]) {

@@ -63,6 +63,23 @@ function fallbackForm({ host, reason }, view) {
     choice('If a VM cannot migrate', 'fallback', FALLBACKS), submitButton(view, 'drain', 'Change the drain'))
 }
 
+/** Would power saving copy the disks away again that a restore copies back? @param {string} host @param {View} view */
+function shouldStayEmpty(host, view) {
+  /** @type {{hosts: {host: string, should_stay_empty?: boolean}[]} | Error | undefined} */
+  const power = callBehind('/v1/power', undefined, view.redraw)
+  if (power === undefined || power instanceof Error) return false
+  return power.hosts.some((one) => one.host === host && one.should_stay_empty)
+}
+
+/** @param {string} host @param {View} view */
+function restoreButtons(host, view) {
+  const command = { type: 'restore', hosts: [host] }
+  return [
+    shouldStayEmpty(host, view) && orderButton(view, 'Restore the host and leave it empty for power saving', '/v1/maintenance', { ...command, no_return: true }),
+    orderButton(view, 'Restore the host and migrate its VMs back', '/v1/maintenance', command),
+  ]
+}
+
 /** The progress of a cordon, drain, maintenance or restore. @param {Drain} work @param {View} view */
 export function drainCard(work, view) {
   const { host, state, progress } = work
@@ -77,7 +94,7 @@ export function drainCard(work, view) {
     h('ul', { class: 'steps' }, work.plans.map((plan) => h('li', {}, badge(plan.state), ' ', planLink(plan.id, `${plan.reason} (${count(plan.actions, 'action')})`)))),
     h('div', {}, work.blocked.length > 0 && [h('h3', {}, 'VMs that cannot migrate'), refusals(work.blocked), state === 'draining' && fallbackForm(work, view)]),
     h('p', {}, offersMaintenance && button('Begin maintenance', 'maintenance'),
-      state === 'cordoned' ? button('Uncordon', 'uncordon') : state !== 'up' && button('Restore the host and migrate its VMs back', 'restore')))
+      state === 'cordoned' ? button('Uncordon', 'uncordon') : state !== 'up' && restoreButtons(host, view)))
 }
 
 /** @param {Preview} preview */
