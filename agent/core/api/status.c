@@ -8,6 +8,7 @@
 #include "agent/core/api/capacity_health.h"
 #include "agent/core/api/decisions.h"
 #include "agent/core/api/ha.h"
+#include "agent/core/api/host_order_check.h"
 #include "agent/core/api/ignored_shutdowns.h"
 #include "agent/core/api/network_health.h"
 #include "agent/core/api/next_steps.h"
@@ -518,6 +519,21 @@ static void put_orders(const struct api_context *c, json_t *o, json_t *health)
         check_drain(c, hosts[i], health);
 }
 
+/* The rolling update no longer reports a host that a user has skipped, or after a cancellation. */
+static void check_abandoned_updates(const struct api_context *c, json_t *health)
+{
+    const Skein__Roll *r = state_roll(c->state);
+    Skein__HostAdmin *const *orders;
+    for (size_t i = 0, n = admin_hosts(state_admin(c->state), &orders); i < n; i++) {
+        const char *host = orders[i]->host;
+        const Skein__RollHost *turn = roll_host(r, host);
+        bool is_abandoned = roll_is_over(r) || turn == NULL || turn->stage == ROLL_STAGE(SKIPPED);
+        if (is_abandoned && api_host_update_has_failed(c->state, host))
+            add_health(health, CHECK_UPDATE_FAILED, host,
+                       "the update of %s has failed, and the host takes no VMs", host);
+    }
+}
+
 static void put_roll(const struct api_context *c, json_t *o, json_t *health)
 {
     const Skein__Roll *r = state_roll(c->state);
@@ -527,6 +543,7 @@ static void put_roll(const struct api_context *c, json_t *o, json_t *health)
                    "rolling update %s has stopped after %zu of %zu hosts: %.600s", r->id,
                    roll_count(r, ROLL_STAGE(DONE)) + roll_count(r, ROLL_STAGE(SKIPPED)), r->n_hosts,
                    r->reason);
+    check_abandoned_updates(c, health);
 }
 
 /* ---- the whole ---- */

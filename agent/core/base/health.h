@@ -281,6 +281,8 @@
       "upgrade Skein on @ as the message says")                                                    \
     X(ROLL_STOPPED, "error", "a rolling update has stopped",                                       \
       "run skein roll show, then skein roll resume (--skip skips the host) or skein roll cancel")  \
+    X(UPDATE_FAILED, "warning", "a host is out of service because its update has failed",          \
+      "repair @ and check that its script has ended, then run: skein restore --force @")           \
     X(SITE_DRAIN_STOPPED, "error", "a site drain has stopped",                                     \
       "run skein drain --site @ --report, fix the cause, and sign the drain again")                \
     X(DRAIN_SCHEDULED, "info", "a drain is scheduled",                                             \

@@ -92,8 +92,10 @@ check "a restore warns of the failed update" prints "the update of $lost has fai
 check "an operator cancels it" skein roll cancel $(as operator)
 sim power "$lost" on
 check "the host that failed takes no VMs when it is back" wait_until 30 states "[\"$lost draining\"]"
+check "and the health says so" wait_until 10 prints "SKEIN_UPDATE_FAILED: the update of $lost" skein status
 check "its restore is refused" prints "may still be running" exits 1 skein restore --no-return "$lost" $(as operator)
 check "unless it is forced" eval 'skein restore --force --no-return "$lost" $(as operator) && wait_until 10 states "[]"'
+check "which ends the finding" fails prints SKEIN_UPDATE_FAILED skein status
 
 # ---- a host that is told to shut down
 runs_on() { world | jq --arg h "$1" '[.guests[] | select(.host == $h)] | length'; }
@@ -103,4 +105,16 @@ check "hv2 empties itself of $(runs_on hv2)" eval 'sim skein hv2 vacate --timeou
 sim power hv2 off
 sim power hv2 on
 check "it takes VMs again after its reboot" wait_until 30 states '[]'
+cat >"$SIM_FOLDER/own_drain.lua" <<'END'
+local P = policy { name = "own_drain", api = 2, goal = "drain", class = "drain", cooldown = "0s" }
+function P.sources(c) return c.hosts:where(function(h) return h.state == "draining" and #h.vms > 0 end) end
+function P.trigger(c) return #P.sources(c) > 0, "draining" end
+return P
+END
+chmod 644 "$SIM_FOLDER/own_drain.lua"
+drain_policy_is() { skein api GET /v1/maintenance | jq -e --arg policy "$1" '.policy == $policy'; }
+check "a manual policy takes the drains over" skein policy manual --yes "$SIM_FOLDER/own_drain.lua" $(as admin)
+check "and the leader uses it" wait_until 10 drain_policy_is own_drain
+check "hv3 still empties itself of $(runs_on hv3)" eval '[ "$(runs_on hv3)" != 0 ] && sim skein hv3 vacate --timeout 5m && [ "$(runs_on hv3)" = 0 ]'
+check "after which drains need approval again" wait_until 10 drain_policy_is own_drain
 check "no guest has stopped" all_guests_well
