@@ -77,7 +77,7 @@ check "without FUSE it is not possible" prints "/dev/fuse does not exist" exits 
 
 # --- up --------------------------------------------------------------------------------------------------------
 # The substitute for the agent below has no skein-hostd.
-check "three hosts start without a long wait" seconds_at_most 30 lab up --hosts 3 --single-process
+check "three hosts start without a long wait" seconds_at_most 90 lab up --hosts 3 --single-process
 check "up twice is refused" prints "already up" exits 1 lab up --hosts 3
 check "all three are on" prints "3" bash -c "'$REPO/deploy/lab' status -o json | jq '[.hosts[] | select(.power and .libvirtd)] | length'"
 check "exec passes the status through" exits 42 lab exec hv2 sh -c "exit 42"

@@ -186,7 +186,9 @@ check "the VM uses it there, and will" is_below /var/lib/libvirt/images
 check "it has run on" beats_on plain
 check "its old file is on shared storage, and left" eval 'lab exec hv1 test -e "$shared" && reported ".moves[0].message | contains(\"shared storage\")"'
 own=$(disk_of)
-check "an agent dies while a disk is copied" eval 'copy_to shared && wait_until 20 audited hv1 copy-storage.started plain && lab kill hv1 agent && lab start hv1 agent'
+# Without its record of the new file, the host could not prove the copy, and would keep the old one.
+copy_is_recorded() { lab exec hv1 grep -rqs --include='*.json' '"path":"/srv/shared/plain-vda' /var/lib/skein; }
+check "an agent dies while a disk is copied" eval 'copy_to shared && wait_until 20 copy_is_recorded && lab kill hv1 agent && lab start hv1 agent'
 check "and it comes to its end" ended 90
 check "the VM uses shared storage again" is_below /srv/shared
 check "the file that nobody uses is gone" fails lab exec hv1 test -e "$own"
