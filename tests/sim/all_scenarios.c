@@ -404,6 +404,22 @@ static void unsettled_migration_frees_only_slot(struct sim *s)
     EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 1) == HV2);
 }
 
+/* The VM counts as down because its destination has failed, but it runs on its silent source.
+ * Invariant T12 requires that the source is not reported as empty. */
+static void silent_source_is_not_empty(struct sim *s)
+{
+    request_migration(s, 0, HV5);
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV5) == 1);
+    send_for_hosts(s, "drain", HV4);
+    run_for(s, 2 * ALL_STEP_MS);
+    ha_isolate(s, HV4, 5 * MINUTE);
+    ha_power_off(s, &s->hosts[HV5], MINUTE);
+    run_for(s, 2 * MINUTE);
+    restart_all_agents(s);
+    run_for(s, 2 * MINUTE);
+    EXPECT(s, ha_running_on(s, 0) == HV4);
+}
+
 static void return_to_failed_host(struct sim *s)
 {
     send_for_hosts(s, "drain", HV4);
@@ -837,6 +853,8 @@ static const struct all_scenario scenarios[] = {
      .arrange = slow_migrations},
     {"unsettled-migration-frees-only-slot", 5, "", "41",
      .play = unsettled_migration_frees_only_slot, .arrange = slow_migrations},
+    {"silent-source-is-not-empty", 5, "ha", "4", .play = silent_source_is_not_empty,
+     .arrange = slow_migrations},
     {"return-to-failed-host", 4, "", "4444", .play = return_to_failed_host},
     {"source-is-reinstalled", 4, "", "4", .play = source_is_reinstalled,
      .arrange = slow_migrations},

@@ -21,10 +21,25 @@ static size_t count_reported_vms(const struct view_host *host)
     return MAX(active + crashed, (size_t)host->summary->vms) - crashed;
 }
 
+/* A VM counts as down once one host of its migration has failed, but may still run on the other. */
+static size_t count_vms_in_doubt(const struct state *state, const char *name)
+{
+    size_t count = 0;
+    Skein__VmRecord *const *vms;
+    for (size_t i = 0, n = ha_vms_of(state_ha(state), name, &vms); i < n; i++)
+        count += vms[i]->state == HA_RECORD(INTERRUPTED) && ha_holder(vms[i], name) != NULL;
+    return count;
+}
+
+static size_t count_possible_vms(const struct state *state, const char *name)
+{
+    return remembered_count_running(state_ha(state), name) + count_vms_in_doubt(state, name);
+}
+
 /* For a host that may be on, and has no current count of its VMs. */
 static size_t estimate_vms(const struct state *state, const char *name, size_t reported)
 {
-    size_t known = MAX(remembered_count_running(state_ha(state), name), reported);
+    size_t known = MAX(count_possible_vms(state, name), reported);
     /* Users stop the daemons during maintenance, and the host was checked when that began. */
     if (admin_host_state(state_admin(state), name) == SKEIN__HOST_STATE__HOST_MAINTENANCE)
         return known;
@@ -42,7 +57,7 @@ static size_t count_known_vms(const struct state *state, const struct view_host 
 {
     int64_t recorded = remembered_count(state_ha(state), host, conf);
     if (recorded >= 0)
-        return (size_t)recorded;
+        return (size_t)recorded + count_vms_in_doubt(state, host->name);
     if (host->summary == NULL)
         return is_off(state, host->name) ? 0 : estimate_vms(state, host->name, 0);
     if (lacks_hypervisor(host->summary))
@@ -55,7 +70,7 @@ static size_t count_recorded_vms(const struct state *state, const char *name)
 {
     if (host_record_phase(state_power(state, name)) == HOST_PHASE(ON))
         return estimate_vms(state, name, 0);
-    return remembered_count_running(state_ha(state), name);
+    return count_possible_vms(state, name);
 }
 
 bool occupancy_has_report_since(const struct view_host *host, const struct step *s, msec wall)
