@@ -181,10 +181,8 @@ static struct model *with_woken(const struct model *m, const struct planner_resu
             at[r->actions[i].vm] = r->actions[i].to;
     struct model *x = applied_new(m, at);
     for (int h = 0; h < m->n_hosts; h++)
-        if (wake[h] && can_be_woken(m, &m->hosts[h])) {
+        if (wake[h] && can_be_woken(m, &m->hosts[h]))
             x->hosts[h].state = HOST_UP;
-            x->hosts[h].is_being_woken = true;
-        }
     return x;
 }
 

@@ -5,13 +5,6 @@
 #include "planner/core/constraints/fit_files.h"
 #include "proto/base/shell.h"
 
-#define DAY_MS ((msec)86400000)
-
-static bool is_within_last(const struct planner_problem *p, msec at, msec time)
-{
-    return at != QUANTITY_UNKNOWN && sat_sub(p->now, at) < time;
-}
-
 static bool empties_host_for_standby(const struct planner_problem *p, const struct model_vm *vm)
 {
     const struct model_host *h = &p->model->hosts[vm->host];
@@ -20,25 +13,14 @@ static bool empties_host_for_standby(const struct planner_problem *p, const stru
     return p->awake == NULL || !p->awake[vm->host];
 }
 
-static bool follows_wake_up(const struct planner_problem *p)
-{
-    const struct model *m = p->model;
-    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
-        if (h->is_being_woken)
-            return true;
-        if (h->state == HOST_UP && is_within_last(p, h->woken_at, DAY_MS))
-            return true;
-    }
-    return false;
-}
-
+/* A policy that packs VMs together must also be able to relieve the hosts that it has filled. */
 static bool saves_power(const struct planner_problem *p, const struct model_vm *vm)
 {
     if (!p->model->saves_power || vm->host == MODEL_NONE)
         return false;
     if (p->mode == PLANNER_CONSOLIDATE)
         return empties_host_for_standby(p, vm);
-    return p->mode == PLANNER_RELIEVE && follows_wake_up(p);
+    return p->mode == PLANNER_RELIEVE;
 }
 
 static enum storage_local find_rule(const struct model *m, const struct model_vm *vm)

@@ -184,7 +184,6 @@ struct model_host {
     int64_t written_mib;   /* its unpaid charge (write_budget.h); unknown: none */
     bool has_standby_wish; /* derived: the policy that is being evaluated names it in c:standby */
     enum tri stores_bmcs;  /* it can wake every host that has a BMC */
-    bool is_being_woken;   /* derived: the plan that is being searched wakes it first */
     bool spare_voter;      /* derived: it votes, but may enter standby (sleeping_reserve.h) */
 
     struct model_storage *storage;

@@ -48,7 +48,7 @@ struct storage_job {
     bool asks_to_copy;
     bool policy_copies; /* its policy has the option copy_storage, and the VM has no tag */
     bool starts_vm;     /* Skein has stopped the VM, which cannot start again on its own host */
-    bool saves_power;   /* it empties a host for standby, or relieves a host after a wake-up */
+    bool saves_power;   /* it empties a host for standby, or relieves an overloaded host */
 };
 
 bool storage_local_allows_copy(enum storage_local rule, const struct storage_job *job);

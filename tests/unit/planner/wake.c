@@ -556,8 +556,6 @@ static void power_saving_copies_disks_with_consent(void **state _unused_)
 
         const struct planner_problem relief = {
             .model = f.m, .mode = PLANNER_RELIEVE, .now = f.m->taken_at};
-        assert_false(copy_rule_allows_disk_copy(&relief, 0));
-        f.m->hosts[1].woken_at = f.m->taken_at - 3600000;
         assert_int_equal(copy_rule_allows_disk_copy(&relief, 0),
                          cases[i].rule == STORAGE_LOCAL_POWER && cases[i].saves_power);
     }
