@@ -145,34 +145,24 @@ lab start hv3 libvirtd
 hv3_answers() { skein_on hv1 host list -o json | jq -e '.hosts[] | select(.name == "hv3") | .age_seconds < 5 and .state == "up"'; }
 check "an agent finds its libvirtd again" wait_until 20 hv3_answers
 
-# ---- at rest: what agents need when left alone, the least of three spells of 10 s (what else runs here only adds)
+# ---- at rest. tests/bench/idle.sh measures the CPU usage, so this only detects a busy loop.
 of_agent() { # HOST FILE AWK-PROGRAM
     lab exec "$1" awk "$3" "/proc/$(lab exec "$1" cat /run/agent.pid)/$2"
 }
 ticks() { of_agent "$1" stat '{ print $14 + $15 }'; }
-declare -A least=([hv1]=1000 [hv2]=1000 [hv3]=1000) before
-restless() { [ -z "${SKEIN_SANITIZED-}" ] && ((least[hv1] > 10 || least[hv2] > 10 || least[hv3] > 10)); }
-spell() {
-    local host now
-    for host in hv1 hv2 hv3; do before[$host]=$(ticks "$host"); done
-    sleep 10
-    for host in hv1 hv2 hv3; do
-        now=$(($(ticks "$host") - before[$host]))
-        ((now >= least[$host])) || least[$host]=$now
-    done
-}
-spell
-for _ in 2 3; do ! restless || spell; done
-# Its own memory is what no file backs. Most of what is resident is the text of libraries, which libvirtd has loaded too.
-rests() { # HOST; sanitizers take what they take
-    local own rss
+declare -A used
+for host in hv1 hv2 hv3; do used[$host]=$(ticks "$host"); done
+sleep 10
+for host in hv1 hv2 hv3; do used[$host]=$(($(ticks "$host") - used[$host])); done
+# The resident size also counts the pages of shared libraries, which depend on the kernel's page cache.
+rests() { # HOST
+    local own
     own=$(of_agent "$1" smaps_rollup '/^(Anonymous|Swap):/ { kib += $2 } END { print kib }')
-    rss=$(of_agent "$1" status '/VmRSS/ { print $2 }')
-    echo "$own KiB of its own, $rss resident, $((least[$1] / 10)).$((least[$1] % 10)) % of a core"
-    [ -n "${SKEIN_SANITIZED-}" ] || ((own < 5 * 1024 && rss < 32 * 1024 && least[$1] <= 10))
+    echo "$own KiB of private memory, $((used[$1] / 10)).$((used[$1] % 10)) % of a core"
+    [ -n "${SKEIN_SANITIZED-}" ] || ((own < 5 * 1024 && used[$1] < 100))
 }
 for host in hv1 hv2 hv3; do
     note "$host rests: $(rests "$host" || :)"
-    check "the agent of $host rests under 5 MiB of its own, 32 resident, and 1 % of a core" rests "$host"
+    check "the idle agent of $host has less than 5 MiB of private memory, and no busy loop" rests "$host"
 done
 check "no sanitizer complains" sanitizer_is_silent
