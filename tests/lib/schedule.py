@@ -121,7 +121,7 @@ def omitted_by_default(directory: str) -> Iterator[str]:
     for test in list_tests(directory):
         if test.name in flows or "lint" in test.labels or "prerequisite" in test.labels:
             continue
-        if "e2e" in test.labels or "slow" in test.labels:
+        if any(label in test.labels for label in ("e2e", "slow", "lengthy")):
             yield test.name
 
 

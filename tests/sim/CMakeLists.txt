@@ -17,12 +17,13 @@ add_test(NAME sim.all-seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds $<TARGET_F
 if(NOT SKEIN_SANITIZE)
     # This test judges the coverage and the safety invariants. It usually ends within 30 seeds.
     add_test(NAME sim.all-commands COMMAND simulate --all --cover --check none --seeds 100)
-    set_tests_properties(sim.all-commands PROPERTIES LABELS sim TIMEOUT 3600)
+    set_tests_properties(sim.all-commands PROPERTIES LABELS "sim;lengthy" TIMEOUT 3600)
 endif()
 add_test(NAME sim.regressions COMMAND simulate --scenario regressions --seeds 1)
 add_test(NAME sim.ha-incidents COMMAND simulate --scenario incidents --seeds 3)
 set_tests_properties(sim.ha-seeds sim.days-seeds sim.all-seeds sim.ha-incidents sim.regressions PROPERTIES LABELS sim TIMEOUT 14400
     ENVIRONMENT "SKEIN_SANITIZED=${SKEIN_SANITIZE}")
+set_tests_properties(sim.regressions PROPERTIES LABELS "sim;lengthy")
 # One test for each mutant. tests/schedule.txt says when the mutants run.
 if(NOT SKEIN_SANITIZE AND NOT SKEIN_COVERAGE)
     file(GLOB patches CONFIGURE_DEPENDS mutants/*.patch)

@@ -73,8 +73,9 @@ add_dependencies(test_agent_io_notifier skein-curl)
 # Both ends of a socket: the world, and the agents' hypervisor.
 target_link_libraries(test_agent_sim_server PRIVATE skein_agent_io)
 
-# Left out by tests/run --quick alone: many RSA keys, real Ansible, many random fleets.
-set_tests_properties(unit.test_agent_io_renewer unit.test_agent_ctl_inventory_ansible unit.test_planner_survive PROPERTIES LABELS "unit;lengthy")
+# Only tests/run --full runs these, because they use many RSA keys, real Ansible, or many fleets or messages.
+set_tests_properties(unit.test_agent_io_renewer unit.test_tls_authority unit.test_agent_ctl_inventory_ansible unit.test_planner_survive
+    unit.test_planner_worker_previews unit.test_agent_core_placements unit.test_agent_core_hostile PROPERTIES LABELS "unit;lengthy")
 set_tests_properties(unit.test_planner_survive PROPERTIES TIMEOUT 1500) # several minutes with the sanitizers
 # The nightly form has 13 to 100 times as many seeds, and the sanitizers multiply the time by up to eight.
 set_tests_properties(unit.test_agent_core_gossip_random unit.test_planner_exact unit.test_planner_random
