@@ -478,6 +478,9 @@ static int check_shutdown_is_current(const struct drive *v, struct err *err)
         term_knows_fleet(v->driver->term, v->s, v->view))
         return err_set(err, ERR_CONFLICT, "%s does not respond, so the policy decides again",
                        m->from);
+    if (v->run->was_paused && !v->p->body->emergency &&
+        v->p->state == SKEIN__PLAN_STATE__PLAN_ONGOING)
+        return err_set(err, ERR_CONFLICT, "the plan was paused, so the policy decides again");
     const Skein__VmRecord *vm = ha_vm(state_ha(v->state), m->uuid);
     if (vm == NULL)
         return 0;
@@ -507,6 +510,7 @@ void driver_drive_pending(const struct drive *v)
     struct err err;
     v->run->limit = NULL;
     v->run->is_ready = false;
+    v->run->was_paused |= v->p->state == SKEIN__PLAN_STATE__PLAN_PAUSED;
     if (driver_action_busy(v) || facts_cancel_if_host_is_gone(v))
         return;
     if (check_earlier_steps(v, &err) < 0 || check_relief_can_wait(v, &err) < 0 ||

@@ -133,6 +133,22 @@ static void a_stuck_shutdown_holds_only_its_own_vm(void **state _unused_)
     assert_int_equal(shutdown->state, S(PAUSED));
 }
 
+static void a_resumed_plan_stops_no_vm_for_its_policy(void **state _unused_)
+{
+    WITH_WORLD(3);
+    struct plan *p =
+        add_approved_plan(&w, "hours", WORK_SAFETY, &(struct test_move){0, 0, "hv1", "hv1"}, 1);
+    p->body->vm_power = true;
+    start_plan(&w, p);
+    command_plan(&w, "pause", p);
+    world_run(&w, MINUTE);
+    assert_int_equal(plan_item_state(&p->items[0]), A(PENDING));
+    command_plan(&w, "resume", p);
+    world_run(&w, 5000);
+    assert_int_equal(plan_item_state(&p->items[0]), A(CANCELLED));
+    assert_non_null(strstr(p->items[0].report->message, "the plan was paused"));
+}
+
 static void start_rolling_update(struct world *w)
 {
     static const Skein__RollStage stages[] = {ROLL_STAGE(WAITS), ROLL_STAGE(DRAINS)};
@@ -328,6 +344,7 @@ int main(void)
         cmocka_unit_test(a_drain_or_an_evacuation_holds_only_its_own_vms),
         cmocka_unit_test(the_parts_of_a_large_drain_run_in_turn),
         cmocka_unit_test(a_stuck_shutdown_holds_only_its_own_vm),
+        cmocka_unit_test(a_resumed_plan_stops_no_vm_for_its_policy),
         cmocka_unit_test(a_waiting_drain_does_not_stall_a_rolling_update),
         cmocka_unit_test(a_rolling_update_that_needs_approvers_shares_its_plan),
         cmocka_unit_test(a_rolling_update_does_not_wait_for_the_plan_of_another_policy),
