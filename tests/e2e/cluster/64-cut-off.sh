@@ -64,7 +64,12 @@ for guest in one two three four; do lab guest add "$guest" --host "$planner" --m
 wait_until 30 eval 'guests_seen 5 hv1 && guests_seen 5 hv2 && guests_seen 5 hv3'
 lab link "$planner" 200mbit --net migration
 check "$planner, which plans, is to be emptied" skein_on "${others[0]}" drain "$planner" $(as operator)
-check "its plan waits" wait_until 30 plan_waits "${others[0]}"
+# The first plan can lack the guests that have just started. A complete plan then replaces it.
+whole_plan_waits() {
+    plan_waits "${others[0]}" &&
+        skein_on "${others[0]}" plan show "$plan" -o json | jq -e '[.body.steps[].actions[]] | length >= 4'
+}
+check "its plan waits" wait_until 30 whole_plan_waits
 plan=$(cat "$WORK/plan")
 started() { skein_on "$planner" audit list --limit 500 -o json |
     jq --arg p "$plan" '[.entries[].record | select(.event == "move.started" and .plan == $p)] | length'; }
