@@ -3,7 +3,8 @@
 # ambiguous value with the common reader's message. Files in a nearly right form get a message that names the cause.
 #
 # needs: simulated
-# duration: 10
+# duration: 130
+# covers: agent/ctl/common/ proto/base/
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 

@@ -3,7 +3,8 @@
 # a password that changes during standby, and the error of a failing wake-up.
 #
 # needs: simulated ipmi_sim ipmitool fence_ipmilan openssl
-# duration: 70
+# duration: 130
+# covers: agent/io/bmc/
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

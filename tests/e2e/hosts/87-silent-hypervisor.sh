@@ -2,7 +2,8 @@
 # A new leader does not take a host for empty just because its agent or hypervisor is silent.
 #
 # needs: simulated
-# duration: 50
+# duration: 130
+# covers: agent/core/fleet/
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

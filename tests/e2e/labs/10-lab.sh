@@ -2,7 +2,8 @@
 # The lab itself: hosts, guests, live migration, faults, and nothing left behind.
 #
 # needs: lab
-# duration: 180
+# duration: 130
+# covers: deploy/lab
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"

@@ -3,7 +3,8 @@
 # time; no root is needed. With names as arguments: only those. Folders with a file `nightly` take minutes, and run at night.
 #
 # needs: simulated
-# duration: 111
+# duration: 130
+# covers: agent/core/execution/ tests/e2e/migration/scenarios/
 # timeout: 1800
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

@@ -4,7 +4,8 @@
 # The nightly form stops at every week, and the other forms only at the weeks in which something is due.
 #
 # needs: simulated libfaketime node openssl
-# duration: 115
+# duration: 130
+# covers: agent/io/certificates/ tls/authority/
 # timeout: 1800
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

@@ -5,7 +5,8 @@
 # usage: 43-breakages.sh [BREAKAGE...]
 #
 # needs: simulated curl libfaketime node openssl promtool
-# duration: 82
+# duration: 130
+# covers: agent/core/findings/ deploy/prometheus/
 # timeout: 1800
 # shellcheck disable=SC2317 # the functions are called by name
 set -eu

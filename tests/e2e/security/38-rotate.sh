@@ -3,7 +3,8 @@
 # everybody's certificates anew below them, then the old ones go. No move fails, no host is left behind unnamed.
 #
 # needs: simulated openssl
-# duration: 40
+# duration: 130
+# covers: agent/io/certificates/ tls/pki/
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
