@@ -21,7 +21,7 @@ import sys
 from typing import Iterator
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
-TURNS = 8
+TURNS = 16
 # The long tests that changed paths select may take this many seconds in total.
 BUDGET_SECONDS = 300
 

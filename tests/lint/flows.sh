@@ -33,7 +33,7 @@ while IFS='|' read -r _ flow test _; do
     ! grep -qxF "$test" <<<"$not_default" || fail "the default run omits $test"
 done < <(grep '^|' docs/development/flows.md | sed 1,2d)
 grep -qxF e2e.44-soak <<<"$not_default" || fail "the default run includes a script that belongs to no flow"
-[[ $(grep -v '^#' tests/turn.txt) = [1-8] ]] || fail "tests/turn.txt must contain a number from 1 to 8"
+[[ $(grep -v '^#' tests/turn.txt) =~ ^([1-9]|1[0-6])$ ]] || fail "tests/turn.txt must contain a number from 1 to 16"
 
 files=$(git ls-files)
 while read -r pattern _ paths; do
@@ -63,8 +63,8 @@ selects() { # PATH TESTS
 }
 selects deploy/fence-ipmitool e2e.71-fence
 selects agent/io/managers/drivers.c "e2e.42-nova e2e.44-kubevirt e2e.45-ovirt" # together, they exceed the budget
-turns=$(for turn in {1..8}; do omitted --turn "$turn"; done | sort | uniq -c | awk '{ print $1 }' | sort -u)
-[ "$turns" = 7 ] || fail "a long test is not in exactly one of the eight turns"
+turns=$(for turn in {1..16}; do omitted --turn "$turn"; done | sort | uniq -c | awk '{ print $1 }' | sort -u)
+[ "$turns" = 15 ] || fail "a long test is not in exactly one of the 16 turns"
 
 [ $bad = 1 ] || echo "flows: ${#flows[@]} tests of flows run on every commit"
 exit $bad
