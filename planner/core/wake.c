@@ -271,11 +271,24 @@ struct waking {
     int rc;
 };
 
+/* A VM for which a host wakes moves twice: to that host, and away before its next standby. Returns
+ * the number of migrations that a relief makes beyond that, in order to make room. */
+static int64_t count_excess_moves(const struct planner_problem *p, const struct planner_result *r)
+{
+    int64_t excess = 0;
+    for (const struct planner_action *a = r->actions; a < r->actions + r->n_actions; a++)
+        if (a->type == PLAN_MIGRATE)
+            excess += ARRAY_CONTAINS(p->sources, p->n_sources, a->from) ? -1 : 1;
+    return MAX(excess, (int64_t)0);
+}
+
 /* Returns how far the plan falls short of its goal. For a drain, VMs that stay on the host to
- * preserve N+k count too. */
+ * preserve N+k count too, and for an optional relief, the migrations that a wake-up would save. */
 static int64_t plan_shortfall(const struct planner_problem *p, const struct planner_result *r)
 {
     int64_t n = p->mode == PLANNER_RELIEVE ? wake_missing_relief(p, r) : missing(r);
+    if (p->mode == PLANNER_RELIEVE && text_is(p->job_class, "optimise"))
+        n = sat_add(n, count_excess_moves(p, r));
     bool for_reserve = false;
     for (int i = 0; i < r->n_refusals && p->mode == PLANNER_DRAIN; i++)
         for_reserve = for_reserve || r->refusals[i].why.code == FIT_N_PLUS;

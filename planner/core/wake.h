@@ -1,8 +1,8 @@
 /* wake.h - decides which hosts in standby to wake, for all kinds of plans. Pure.
  *
- * A host is woken only if a plan cannot reach its goal without that host. Hosts that draw less
- * power are woken first. A woken host stays up for a minimum time, and while a plan, a rolling
- * update or a placement needs it. */
+ * A host is woken only if a plan cannot reach its goal without that host, or if a relief would
+ * otherwise need many migrations to make room. Hosts that draw less power are woken first. A woken
+ * host stays up for a minimum time, and while a plan, a rolling update or a placement needs it. */
 #ifndef SKEIN_PLANNER_CORE_WAKE_H
 #define SKEIN_PLANNER_CORE_WAKE_H
 

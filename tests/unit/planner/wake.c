@@ -264,6 +264,29 @@ static void a_relief_makes_room_before_a_host_wakes(void **state _unused_)
     assert_string_equal(subjects(&f, PLAN_MIGRATE), "v01 v00");
 }
 
+/* Room for v00 would take three more moves, because the VMs of the other hosts are small. */
+static void a_host_wakes_if_making_room_takes_more_moves(void **state _unused_)
+{
+    const int64_t load[21] = {4000}, relief[] = {4000, 0, 0, 0};
+    bool candidate[ARRAY_SIZE(load)];
+    memset(candidate, true, sizeof candidate);
+    FLEET(f);
+    add_host(&f, "old", "up", 64, 100);
+    add_host(&f, "up1", "up", 64, 100);
+    add_host(&f, "up2", "up", 64, 100);
+    add_host(&f, "zzz", "standby", 64, 100);
+    add_vms(&f, "old", 1, 36, "");
+    add_vms(&f, "up1", 10, 4, "");
+    add_vms(&f, "up2", 10, 4, "");
+    plan(&f, (struct planner_problem){.mode = PLANNER_RELIEVE,
+                                      .job_class = "optimise",
+                                      .vm_load = load,
+                                      .host_relief = relief,
+                                      .candidate = candidate});
+    assert_string_equal(subjects(&f, PLAN_WAKE), "zzz");
+    assert_string_equal(subjects(&f, PLAN_MIGRATE), "v00");
+}
+
 /* ---- staying up ---- */
 
 static void add_empty_hosts(struct fleet *f)
@@ -576,6 +599,7 @@ int main(void)
         cmocka_unit_test(a_vm_that_cannot_restart_does_not_disable_the_reserve),
         cmocka_unit_test(no_host_wakes_if_another_vm_brings_the_relief),
         cmocka_unit_test(a_relief_makes_room_before_a_host_wakes),
+        cmocka_unit_test(a_host_wakes_if_making_room_takes_more_moves),
         cmocka_unit_test(woken_and_needed_hosts_stay_up),
         cmocka_unit_test(small_vms_move_so_that_the_reserve_needs_no_empty_host),
         cmocka_unit_test(the_checker_keeps_the_reserve_for_the_vms_that_are_not_tied),
