@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# skein policy eval gives the leader's own answer on a saved snapshot, in a seeded series of situations with local disks and a
-# host in standby. The leader records each policy's hooks, a VM's idle time, a host's last failure and a final stop.
+# skein policy eval and skein plan make give the leader's own answer on a saved snapshot, in a seeded series of situations with
+# local disks and a host in standby. The leader records each policy's hooks, a VM's idle time, a host's last failure and a final stop.
 #
 # needs: simulated
 # duration: 120
@@ -63,10 +63,14 @@ check "only the policy with basic hooks binds the others" wait_until 30 snapshot
 
 # The load changes a little between the leader's evaluation and the snapshot, so the numbers in texts may differ.
 ANSWER='{params, decision, unmet, kept_awake} | walk(if type == "string" then gsub("[0-9.]+ ?%"; "%") else . end)'
+MIGRATIONS='map(select(.vm) | {vm, from, to}) | sort'
 agrees() { # POLICY
-    save &&
-        diff <(skein policy show -o json "$1" | jq -S ".run.health | $ANSWER") \
-            <(skein policy eval --snapshot "$SIM_FOLDER/now.json" -o json "$1" | jq -S ".health | $ANSWER")
+    save && skein policy show -o json "$1" >"$WORK/leader" &&
+        diff <(jq -S ".run.health | $ANSWER" "$WORK/leader") \
+            <(skein policy eval --snapshot "$SIM_FOLDER/now.json" -o json "$1" | jq -S ".health | $ANSWER") &&
+        diff <(jq -S ".run.moves | $MIGRATIONS" "$WORK/leader") \
+            <(skein plan make --snapshot "$SIM_FOLDER/now.json" --policy "$1" -o json | jq -S "[.body.steps[].actions[]] | $MIGRATIONS") &&
+        jq -c ".run.moves | $MIGRATIONS | .[]" "$WORK/leader" >>"$WORK/compared"
 }
 change() {
     local vm=vm$((RANDOM % 8)) host=hv$((RANDOM % 6 + 1)) flags=(no yes)
@@ -86,6 +90,8 @@ for round in $(seq "${ROUNDS:-12}"); do
         check "situation $round: $policy" wait_until 30 agrees "$policy"
     done
 done
+check "some of the answers had migrations" test -s "$WORK/compared"
+note "$(wc -l <"$WORK/compared") migrations were compared"
 
 # ---- idle VMs, failures and final stops
 for policy in "${POLICIES[@]}"; do skein policy off --yes "$policy" $(as admin) >/dev/null; done
