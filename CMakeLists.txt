@@ -70,7 +70,7 @@ include_directories(${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
 foreach(dep
-        libprotobuf-c jansson gnutls libzmq libuv raft sqlite3 libzstd libseccomp yajl
+        libprotobuf-c jansson gnutls libzmq libuv raft sqlite3 libzstd libseccomp libsodium yajl
         libmicrohttpd libconfig libcurl smartcols libvirt libvirt-admin libvirt-qemu)
     string(MAKE_C_IDENTIFIER ${dep} id)
     pkg_check_modules(${id} REQUIRED IMPORTED_TARGET ${dep})

@@ -16,7 +16,7 @@ target_link_libraries(skein_agent_hostd PUBLIC skein_hostd_shared)
 # The code that root shares with the agent, which also runs it in the single-process mode.
 add_library(skein_hostd_shared STATIC)
 target_link_libraries(skein_hostd_shared PUBLIC
-    skein_proto PkgConfig::libuv PkgConfig::libzstd PkgConfig::libconfig ${SENSORS_LIBRARY} ${CMAKE_DL_LIBS} Threads::Threads)
+    skein_proto PkgConfig::libuv PkgConfig::libzstd PkgConfig::libsodium PkgConfig::libconfig ${SENSORS_LIBRARY} ${CMAKE_DL_LIBS} Threads::Threads)
 
 # Only a process that uses libvirt loads its forty libraries (agent/io/base/module.h).
 add_library(skein-libvirt MODULE)

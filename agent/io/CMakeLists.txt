@@ -11,7 +11,7 @@ pkg_check_modules(libxml2 REQUIRED IMPORTED_TARGET GLOBAL libxml-2.0)
 add_library(skein_agent_io STATIC ${sources})
 target_link_libraries(skein_agent_io PUBLIC
     skein_proto
-    PkgConfig::libuv PkgConfig::raft PkgConfig::sqlite3 PkgConfig::libzstd PkgConfig::libzmq
+    PkgConfig::libuv PkgConfig::raft PkgConfig::sqlite3 PkgConfig::libzstd PkgConfig::libzmq PkgConfig::libsodium
     PkgConfig::libmicrohttpd PkgConfig::libconfig PkgConfig::yajl ${SENSORS_LIBRARY} ${CMAKE_DL_LIBS} Threads::Threads)
 target_compile_definitions(skein_agent_io PRIVATE SKEIN_HIDE_RAW_REPORTS) # see agent/core/fleet/reports.h
 if(raft_VERSION VERSION_GREATER_EQUAL 0.16 AND raft_VERSION VERSION_LESS 0.22)

@@ -37,6 +37,7 @@ BuildRequires:  pkgconfig(libipmimonitoring)
 BuildRequires:  pkgconfig(libmicrohttpd)
 BuildRequires:  pkgconfig(libprotobuf-c)
 BuildRequires:  pkgconfig(libseccomp)
+BuildRequires:  pkgconfig(libsodium)
 BuildRequires:  pkgconfig(libuv)
 BuildRequires:  pkgconfig(libvirt) >= 9.0
 BuildRequires:  pkgconfig(libxml-2.0)

@@ -2,6 +2,7 @@
 
 #include <endian.h>
 #include <errno.h>
+#include <sodium.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -44,6 +45,8 @@ static int read_exactly(int fd, uint8_t *buffer, size_t length, uint64_t offset,
 int checksum_read(int fd, uint64_t offset, uint64_t end, checksum_visit visit, void *arg,
                   struct err *err)
 {
+    if (sodium_init() < 0) /* selects the vector instructions */
+        return err_set(err, ERR_IO, "cannot initialise libsodium");
     _cleanup_(freep) uint8_t *memory = xmalloc(READ_BYTES + ALIGNMENT);
     uint8_t *buffer = memory + (ALIGNMENT - (uintptr_t)memory % ALIGNMENT);
     for (offset = skip_holes(fd, offset, end); offset < end;) {
@@ -55,7 +58,7 @@ int checksum_read(int fd, uint64_t offset, uint64_t end, checksum_visit visit, v
                                            .length = MIN(length - at, CHECKSUM_BLOCK_BYTES),
                                            .data = buffer + at};
             if (!is_zero(block.data, block.length))
-                hash_sha256(block.data, block.length, block.sum);
+                crypto_generichash(block.sum, HASH_SIZE, block.data, block.length, NULL, 0);
             if (!visit(&block, arg))
                 return err_set(err, ERR_CANCELLED, "the checksum was cancelled");
         }

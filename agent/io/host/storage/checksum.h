@@ -1,6 +1,6 @@
 /* checksum.h - checksums of a file or logical volume, which two hosts compare.
  *
- * Each block has its own SHA-256, and the checksum of the whole covers the size and the blocks'
+ * Each block has its own BLAKE2b-256, and the checksum of the whole covers the size and the blocks'
  * offsets and checksums. A block of zeros counts as a hole, because file systems differ in where
  * they keep holes. Both hosts must use the same format: never change it. */
 #ifndef SKEIN_AGENT_IO_HOST_STORAGE_CHECKSUM_H
