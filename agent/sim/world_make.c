@@ -296,8 +296,7 @@ static int copy_host(struct world *w, const struct model_host *from, struct err 
     copy_power(from, h);
     copy_settings(from, h->settings);
     copy_heat(from, h);
-    if (from->state == HOST_STANDBY)
-        h->power = POWER_STANDBY;
+    /* A host in standby runs, because new agents would not know that it can be woken. */
     if (from->state == HOST_OFFLINE)
         h->power = POWER_OFF;
     return 0;

@@ -89,6 +89,17 @@ static void test_unknowns_are_refused(void **state)
     }
 }
 
+static void test_host_in_standby_starts_awake(void **state _unused_)
+{
+    struct world *w = world_of("{\"schema\":\"skein.snapshot/1\",\"vms\":[],\"hosts\":[{"
+                               "\"name\":\"h1\",\"state\":\"standby\",\"cpu\":{\"cores\":8},"
+                               "\"memory\":{\"total_mib\":32768}}]}");
+    Skein__SimStatus *s = world_status(w);
+    assert_string_equal(s->hosts[0]->power, "on");
+    skein__sim_status__free_unpacked(s, NULL);
+    world_free(w);
+}
+
 /* ---- the whole ---- */
 
 static char *packed_status(const struct world *w, size_t *ret_len)
@@ -214,6 +225,7 @@ int main(void)
         cmocka_unit_test(test_overload_is_shared_and_told),
         cmocka_unit_test(test_traces_repeat),
         cmocka_unit_test(test_unknowns_are_refused),
+        cmocka_unit_test(test_host_in_standby_starts_awake),
         cmocka_unit_test(test_generated_worlds_repeat),
         cmocka_unit_test(test_random_orders),
     };
