@@ -22,7 +22,16 @@ static const struct metric {
 #undef X
 };
 
+/* A host that has less than this share of its recorded demand has lost a VM that mattered. */
+#define SAME_DEMAND 0.95
+
+struct cpu_pressure {
+    float percent;
+    float demand; /* cores that the host's VMs used meanwhile */
+};
+
 struct measured {
+    struct cpu_pressure **cpu_pressure; /* [sample][host] */
     /* [metric][sample][host or VM]; NAN is unknown. Weeks of samples make memory matter, so these
      * are floats, and a row without any known value is NULL. */
     float **rows[ARRAY_SIZE(metrics)];
@@ -55,13 +64,25 @@ static float *read_row(const struct metric *metric, const void *const *items, in
     return has_values ? TAKE_PTR(row) : NULL;
 }
 
+static struct cpu_pressure read_cpu_pressure(const struct model *m, const struct model_host *h)
+{
+    milli demand = 0;
+    for (int i = 0; i < h->n_vms; i++)
+        demand = sat_add(demand, MAX(m->vms[h->vms[i]].cpu_used_cores, (milli)0));
+    return (struct cpu_pressure){(float)MAX(h->pressure_cpu, (milli)0) / 1000,
+                                 (float)demand / 1000};
+}
+
 void measured_add_sample(struct trace *t, const struct model *m, const int *in_model)
 {
     _cleanup_(freep) const void **hosts = xcalloc((size_t)t->n_hosts + 1, sizeof *hosts);
     _cleanup_(freep) const void **vms = xcalloc((size_t)t->n_vms + 1, sizeof *vms);
+    struct cpu_pressure *pressure = xcalloc((size_t)t->n_hosts + 1, sizeof *pressure);
     JSON_EACH_AT (i, doc, json_object_get(t->base, "hosts")) {
         int h = model_find_host(m, text_of(doc, "name"));
         hosts[i] = h >= 0 ? &m->hosts[h] : NULL;
+        if (h >= 0)
+            pressure[i] = read_cpu_pressure(m, &m->hosts[h]);
     }
     for (int v = 0; v < t->n_vms; v++)
         vms[v] = in_model[v] != MODEL_NONE ? &m->vms[in_model[v]] : NULL;
@@ -69,6 +90,9 @@ void measured_add_sample(struct trace *t, const struct model *m, const int *in_m
         t->measured = xcalloc(1, sizeof *t->measured);
     int sample = t->measured->n_samples;
     ARRAY_PUSH(t->measured->n_vms, t->measured->n_samples, t->n_vms);
+    t->measured->cpu_pressure =
+        xrealloc(t->measured->cpu_pressure, (size_t)sample + 1, sizeof *t->measured->cpu_pressure);
+    t->measured->cpu_pressure[sample] = pressure;
     for (size_t k = 0; k < ARRAY_SIZE(metrics); k++) {
         float **rows = xrealloc(t->measured->rows[k], (size_t)sample + 1, sizeof *rows);
         t->measured->rows[k] = rows;
@@ -83,13 +107,17 @@ void measured_add_sample(struct trace *t, const struct model *m, const int *in_m
 
 void measured_free(struct measured *measured)
 {
-    for (size_t k = 0; measured != NULL && k < ARRAY_SIZE(metrics); k++) {
+    if (measured == NULL)
+        return;
+    for (size_t k = 0; k < ARRAY_SIZE(metrics); k++) {
         for (int s = 0; s < measured->n_samples; s++)
             free(measured->rows[k][s]);
         free(measured->rows[k]);
     }
-    if (measured != NULL)
-        free(measured->n_vms);
+    for (int s = 0; s < measured->n_samples; s++)
+        free(measured->cpu_pressure[s]);
+    free(measured->cpu_pressure);
+    free(measured->n_vms);
     free(measured);
 }
 
@@ -145,4 +173,17 @@ void measured_apply(struct replay *r)
     for (struct fleet_vm *vm = r->vms; vm < r->vms + t->n_vms; vm++)
         if (vm->values[VM_VALUE(memory_used_mib)] != QUANTITY_UNKNOWN)
             fleet_set_vm_memory(r, vm, (double)vm->values[VM_VALUE(memory_used_mib)] / 1000);
+}
+
+double measured_get_cpu_pressure(const struct replay *r, int host)
+{
+    const struct fleet_host *h = &r->hosts[host];
+    const struct measured *measured = r->t->measured;
+    if (h->asked <= 0)
+        return 0;
+    double unmet = 100 * MAX(h->asked - h->cores, 0.0) / h->asked;
+    if (measured == NULL || r->sample >= measured->n_samples)
+        return unmet;
+    struct cpu_pressure recorded = measured->cpu_pressure[r->sample][host];
+    return h->asked >= SAME_DEMAND * recorded.demand ? MAX(unmet, (double)recorded.percent) : unmet;
 }

@@ -16,4 +16,9 @@ void measured_free(struct measured *measured); /* NULL is fine */
 /* Writes the measurements of the replay's current sample into its hosts and VMs. */
 void measured_apply(struct replay *r);
 
+/* Returns the share of the host's CPU demand that is unmet, in percent. Tasks also wait on a host
+ * with idle cores, so the recorded pressure applies for as long as the host has its recorded load.
+ */
+double measured_get_cpu_pressure(const struct replay *r, int host);
+
 #endif

@@ -2,6 +2,7 @@
  * (planner/worker/api/history.c): an hour of every host, a quarter of one of every VM. */
 #include <math.h>
 
+#include "planner/trace/measured.h"
 #include "planner/trace/replay_parts.h"
 #include "proto/canon_number.h"
 #include "proto/json_write.h"
@@ -19,10 +20,9 @@ void past_note(struct replay *r)
     for (int i = 0; i < r->t->n_hosts; i++) {
         const struct fleet_host *h = &r->hosts[i];
         bool on = h->power == FLEET_ON && h->cores > 0 && !fleet_is_offline(r, i);
-        double missing = MAX(h->asked - h->cores, 0.0);
         to[i] = (struct fleet_past){{on ? 100 * MIN(h->asked / h->cores, 1.0) : NAN,
-                                     h->asked > 0 ? 100 * missing / h->asked : 0, h->inlet,
-                                     h->celsius, h->has_curve ? h->watts : NAN}};
+                                     measured_get_cpu_pressure(r, i), h->inlet, h->celsius,
+                                     h->has_curve ? h->watts : NAN}};
         if (r->t->cloudsim && h->n_vms == 0) /* it is off */
             to[i] = (struct fleet_past){{NAN, NAN, NAN, NAN, NAN}};
     }

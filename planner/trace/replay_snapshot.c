@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "planner/core/model/model.h"
+#include "planner/trace/measured.h"
 #include "planner/trace/replay_parts.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -55,7 +56,6 @@ static void set_external(const struct replay *r, const char *kind, const char *i
 
 static void set_host(const struct replay *r, struct fleet_host *h)
 {
-    double missing = MAX(h->asked - h->cores, 0.0);
     double total_mib = json_number_value(json_at(h->doc, "memory.total_mib"));
     set_state(r, h);
     set_external(r, "hosts", h->name, h->doc);
@@ -67,7 +67,8 @@ static void set_host(const struct replay *r, struct fleet_host *h)
         json_object_set_new(h->doc, "last_failure", time_of(r->now));
     json_object_set_new(part(h->doc, "cpu"), "used_cores", real(MIN(h->asked, h->cores)));
     if (h->asked > 0)
-        json_object_set_new(part(h->doc, "pressure"), "cpu", real(100 * missing / h->asked));
+        json_object_set_new(part(h->doc, "pressure"), "cpu",
+                            real(measured_get_cpu_pressure(r, (int)(h - r->hosts))));
     if (h->woken_at > 0) {
         int wakes = (r->now - h->woken_at < DAY) + (r->now - h->woken_before < DAY);
         json_object_set_new(part(h->doc, "power"), "woken_at", time_of(h->woken_at));
