@@ -164,4 +164,17 @@ for name in balance consolidation night_consolidation spread_ha thermal_relief; 
     echo 'test("t", function() given("busy"):beside("'$name'"):place{ tags = { ha = "a" } } expect.placed() end)' >p_test.lua
     says "0 failed" policy test p.lua
 done
+
+# ---- a saved snapshot is a fixture, although its history has gaps
+fleet '.history = {every_s: 60, until: .taken_at, hosts: {h1: {"cpu.util": [null, 10, null, 30, null]}}}'
+cp fleet.json fixtures/saved.json
+write 'function P.plan(c) assert(c.hosts[1]:history("cpu.util"):max("4m") == 30) end'
+echo 'test("t", function() given("saved"):run() expect.no_moves() end)' >p_test.lua
+says "0 failed" policy test p.lua
+
+# ---- CPU pressure on a host with idle cores lasts until a VM leaves
+fleet '.hosts[0].pressure.cpu = 40'
+write 'function P.plan(c) if c.hosts[1].cpu.psi > 20 then c:move(c.hosts[1].vms[1], c.hosts) end end'
+"$skein" policy check "${on[@]}" --duration 8h -o json p.lua >check.json
+is check '.[0].settling.moves | length' 1
 exit "$failed"

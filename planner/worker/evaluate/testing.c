@@ -2,6 +2,7 @@
 #include "planner/worker/evaluate/handlers.h"
 
 #include <lauxlib.h>
+#include <math.h>
 #include <stdio.h>
 
 #include "planner/check/check.h"
@@ -72,7 +73,10 @@ static void l_push_json(lua_State *L, const struct testing *t, const json_t *v)
     } else if (json_is_array(v)) {
         lua_createtable(L, (int)json_array_size(v), 0);
         JSON_EACH_AT (i, item, v) {
-            l_push_json(L, t, item);
+            if (json_is_null(item)) /* such as a gap in a history; nil would end the list */
+                lua_pushnumber(L, NAN);
+            else
+                l_push_json(L, t, item);
             lua_rawseti(L, -2, (lua_Integer)i + 1);
         }
         lua_rawgeti(L, LUA_REGISTRYINDEX, t->ref_array);
@@ -114,7 +118,8 @@ static json_t *table_to_json(lua_State *L, const struct testing *t, int idx, int
     if (is_list) {
         for (lua_Integer i = 1; i <= (lua_Integer)lua_rawlen(L, idx); i++) {
             lua_rawgeti(L, idx, i);
-            json_t *v = to_json(L, t, -1, depth + 1);
+            bool is_gap = lua_type(L, -1) == LUA_TNUMBER && isnan(lua_tonumber(L, -1));
+            json_t *v = is_gap ? json_null() : to_json(L, t, -1, depth + 1);
             lua_pop(L, 1);
             if (v == NULL)
                 return NULL;
