@@ -143,7 +143,7 @@ await run({
   },
   async localDisk() {
     await go(page, `#/vm/${uuid(2)}`)
-    await shows(page, '#reasons [data-code=local-disk]', 'no drain or policy moves it')
+    await shows(page, '#reasons [data-code=local-disk]', 'not set, so no drain moves it')
     await button('Migrate to hv1').click()
     await shows(page, '#life .badge', 'pending approval')
     await shows(page, 'main', 'local disks are copied') // simulated hosts report no files

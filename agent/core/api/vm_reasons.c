@@ -148,7 +148,7 @@ static bool check_local_disk(const struct subject *s, bool is_return)
         return true;
     const char *effect = "no drain or policy moves it";
     if (rule == STORAGE_LOCAL_UNSET)
-        rule = STORAGE_LOCAL_STAY;
+        effect = "no drain moves it, and only a policy with copy_storage does";
     if (rule == STORAGE_LOCAL_DRAIN)
         effect = "only a drain or a critically hot host moves it";
     if (rule == STORAGE_LOCAL_POWER)
@@ -158,7 +158,8 @@ static bool check_local_disk(const struct subject *s, bool is_return)
                 SHELL("skein vm tag %s " STORAGE_LOCAL_KEY "=%s", s->argument,
                       drains_copy ? "always" : "drain"),
                 "It has a local disk, and %s " STORAGE_LOCAL_KEY " is %s, so %s.",
-                has_tag ? "its tag" : "the setting", storage_local_disk_rule_to_string(rule),
+                has_tag ? "its tag" : "the setting",
+                rule == STORAGE_LOCAL_UNSET ? "not set" : storage_local_disk_rule_to_string(rule),
                 effect);
     reasons_add(s->answer, "advice", NULL, "To move it once, run: %s",
                 SHELL("skein migrate --copy-storage %s", s->argument));

@@ -154,7 +154,7 @@ check "so the key is intact" cmp "$SIM_FOLDER/clusters/test/people/admin.key" "$
 check "a backup replaces an earlier one" eval 'admin cluster backup "$SIM_FOLDER/b.json" && admin cluster backup "$SIM_FOLDER/b.json"'
 
 # ---- local disks
-check "why offers the storage tag" why "no drain or policy moves it" "skein vm tag files storage.local=drain" files
+check "why offers the storage tag" why "not set, so no drain moves it" "skein vm tag files storage.local=drain" files
 check "which is set, with a warning about other tools" prints "creates the moved VM again" admin vm tag files storage.local=drain
 check "and lets only drains move the VM" wait_until 10 why "only a drain" "skein vm tag files storage.local=always" files
 check "a migration names the option" prints "skein migrate --copy-storage files" exits 1 admin vm migrate files
