@@ -148,7 +148,7 @@ function print(...) end
 ---@field vms skein.Vms all VMs; with api 2, without those that are shut off
 ---@field stopped_vms skein.Vms the VMs that are shut off or crashed
 ---@field why "placement"|"policy"|"return"|"request"|"drain"|"emergency"|"restart" the decision for which `allow`, `prefer` or `limits` is called
----@field goal string? if `why` is "policy": the goal of the policy that asks, such as "consolidate" or "balance"
+---@field goal string? if `why` is "policy": the goal of this plan, such as "consolidate", "balance" or "relieve" (of an overloaded host)
 ---@field memory table with api 2: lasts between evaluations
 ---@field window { open: boolean, ends_in?: seconds, starts_in?: seconds, ended_ago?: seconds } `ended_ago` is set for one day after a window
 ---@field utc skein.Date
@@ -735,7 +735,7 @@ unknown = {}
 expect = {}
 function expect.moves(n) end
 function expect.no_moves() end
----Assert that the new VMs get these hosts, or any host.
+---Assert that the new VMs get these hosts, one for each VM. Without arguments, any host will do.
 function expect.placed(...) end
 function expect.not_placed(text) end
 ---Assert that this many VMs move against a policy.
