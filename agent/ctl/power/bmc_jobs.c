@@ -1,5 +1,6 @@
 #include "agent/ctl/power/bmc_jobs.h"
 
+#include <errno.h>
 #include <unistd.h>
 
 #include "agent/ctl/fence/device_store.h"
@@ -14,6 +15,7 @@
 #include "proto/json_write.h"
 
 #define QUERIES_AT_ONCE 16
+#define DEVICE_ID_SIZE 17 /* 64 bits in hexadecimal */
 #define UNSUPPORTED "unknown operation"
 #define ERROR_PREFIX "skein-bmc: "
 
@@ -127,20 +129,44 @@ static json_t *describe(const struct fence_device *device)
                      list_options_without_secrets(device, device));
 }
 
-static json_t *list_records(const char *directory)
+/* Returns NULL if the host has no BMC. */
+static json_t *describe_bmc(const char *directory, const char *host)
+{
+    _cleanup_(fence_devices_done) struct fence_devices devices = {0};
+    struct err err;
+    if (load_with_bmc(directory, host, NULL, &devices, &err) == 0)
+        return describe(bmc_find_device(&devices));
+    return err.code != ERR_NOT_FOUND ? failure(&err) : NULL;
+}
+
+static json_t *describe_devices(const char *directory, const char *host)
+{
+    _cleanup_(fence_devices_done) struct fence_devices devices = {0};
+    _cleanup_(freep) char *path = path_of(directory, host);
+    struct err err;
+    if (device_store_load(path, &devices, &err) < 0)
+        return failure(&err);
+    json_t *result = json_object(), *names = json_put_object(result, "devices");
+    for (size_t i = 0; i < devices.n; i++) {
+        char id[DEVICE_ID_SIZE];
+        fence_device_id(&devices.items[i], id, sizeof id);
+        json_put_string(names, id, devices.items[i].name);
+    }
+    return result;
+}
+
+static json_t *list_files(const char *directory,
+                          json_t *(*describe_file)(const char *directory, const char *host))
 {
     json_t *results = json_object();
     FOR_EACH_DIR_ENTRY (entry, dir, directory) {
-        _cleanup_(fence_devices_done) struct fence_devices devices = {0};
         _cleanup_(freep) char *host = xstrdup(entry->d_name);
-        struct err err;
         if (!ends_with(host, FENCE_FILE_SUFFIX))
             continue;
         host[strlen(host) - strlen(FENCE_FILE_SUFFIX)] = '\0';
-        if (load_with_bmc(directory, host, NULL, &devices, &err) == 0)
-            json_object_set_new(results, host, describe(bmc_find_device(&devices)));
-        else if (err.code != ERR_NOT_FOUND)
-            json_object_set_new(results, host, failure(&err));
+        json_t *result = describe_file(directory, host);
+        if (result != NULL)
+            json_object_set_new(results, host, result);
     }
     return results;
 }
@@ -255,7 +281,7 @@ static json_t *install_all(const json_t *bmcs)
     return results;
 }
 
-/* ---- certificate, preview, store and remove ---- */
+/* ---- certificate, preview, store, remove and forget ---- */
 
 static json_t *fetch_certificate(const struct fence_device *device)
 {
@@ -283,12 +309,30 @@ static json_t *preview(const char *directory, const char *host, const struct fen
     return json_pack("{s:o*}", "options", options);
 }
 
+static json_t *forget(const char *directory, const char *host)
+{
+    _cleanup_(freep) char *path = path_of(directory, host);
+    struct err err;
+    if (!fence_name_is_valid(host)) {
+        err_set(&err, ERR_INVALID, "the host name is not valid");
+        return failure(&err);
+    }
+    bool is_deleted = unlink(path) == 0;
+    if (!is_deleted && errno != ENOENT) {
+        err_set(&err, ERR_IO, "cannot remove %s: %m", path);
+        return failure(&err);
+    }
+    return json_pack("{s:b}", "deleted", is_deleted);
+}
+
 static json_t *run_for_host(const char *directory, const char *operation, const char *host,
                             const json_t *bmc)
 {
     _cleanup_(fence_devices_done) struct fence_devices devices = {0};
     _cleanup_(freep) char *path = path_of(directory, host);
     struct err err;
+    if (strcmp(operation, "forget") == 0)
+        return forget(directory, host);
     if (load_with_bmc(directory, host, bmc, &devices, &err) < 0)
         return failure(&err);
     if (strcmp(operation, "certificate") == 0)
@@ -309,7 +353,9 @@ json_t *bmc_job_run_here(const char *directory, const char *operation, const jso
 {
     static const char *const queries[] = {"query", "inspect", "status", "dump", NULL};
     if (strcmp(operation, "list") == 0)
-        return list_records(directory);
+        return list_files(directory, describe_bmc);
+    if (strcmp(operation, "devices") == 0)
+        return list_files(directory, describe_devices);
     if (texts_contain(queries, operation))
         return query_all(directory, operation, bmcs);
     if (strcmp(operation, "install") == 0)

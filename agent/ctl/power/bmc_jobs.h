@@ -11,9 +11,10 @@
  *   status, dump the results of skein-bmc --status and --dump (agent/io/bmc/operations.h)
  *   store        {}
  *   remove       {}
- *   list         {"protocol", "address", "target", "fencing", "certificate", "options"} of all
- * records preview      the {"options"} that "store" would leave, with BMC_SECRET_NEW for a changed
- * secret
+ *   forget       {"deleted": BOOLEAN}; deletes the BMC and all other fence devices of the host
+ *   list         {"protocol", "address", "target", "fencing", "certificate", "options"} of all BMCs
+ *   devices      {"devices": {ID: NAME}} of all hosts, with fence devices of every kind
+ *   preview      the {"options"} that "store" would leave, with BMC_SECRET_NEW for a changed secret
  *
  * A BMC's "options" are laid over a stored record of the same machine, or else over "defaults". */
 #ifndef SKEIN_AGENT_CTL_POWER_BMC_JOBS_H

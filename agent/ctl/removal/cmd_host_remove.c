@@ -10,9 +10,10 @@
 #include "agent/ctl/common/progress_watch.h"
 #include "agent/ctl/common/saving.h"
 #include "agent/ctl/orders/host_order.h"
-#include "agent/ctl/removal/bmc_forget.h"
+#include "agent/ctl/removal/fence_forget.h"
 #include "agent/ctl/setup/fleet.h"
 #include "agent/ctl/setup/issuer_choice.h"
+#include "agent/setup/fence_devices.h"
 #include "proto/base/suggest.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -192,6 +193,8 @@ static int check(const struct removal *r, struct err *err)
             "%s is a certificate issuer that skein setup did not install; set up another "
             "issuer, renew all hosts from it (skein cert rotate), and then use --force",
             r->host);
+    if (r->has_ssh && !r->force && fence_forget_check(&r->cli, r->host, err) < 0)
+        return -(int)err->code;
     return r->alive ? 0 : check_vms(r, err);
 }
 
@@ -216,7 +219,7 @@ static void show_steps(const struct removal *r)
         printf("  leave its voter seat empty, because no host can replace it\n");
     if (r->has_ssh) {
         puts("  delete its kept copies of the VMs' disks");
-        puts("  delete its BMC's record and the BMC passwords that it stores, if there are any");
+        puts("  delete its BMC and other fence devices, and those that it stores for other hosts");
         printf("  stop its agent and undo its setup%s\n", r->alive ? "" : ", if ssh reaches it");
     }
     printf("  revoke its certificates\n");
@@ -426,7 +429,8 @@ static void stop_agent(const struct removal *r)
                r->host);
     else if (r->alive)
         printf("stop the agent on %s yourself: systemctl disable --now skein-agent\n"
-               "then delete its kept copies of the VMs' disks: skein-hostd --delete-copies\n",
+               "then delete its kept copies of the VMs' disks: skein-hostd --delete-copies\n"
+               "and the passwords of fence devices: rm -rf " FENCE_DIRECTORY "\n",
                r->host);
     else if (r->has_ssh)
         printf("%s is unreachable; if it returns, run on it: skein setup --undo\n", r->host);
@@ -464,7 +468,7 @@ static int carry_out(struct removal *r, struct err *err)
         (r->votes && r->replaceable && (rc = hand_over_vote(r, err)) < 0))
         return rc;
     if (r->has_ssh)
-        bmc_forget_host(&r->cli, r->host);
+        fence_forget_host(&r->cli, r->host);
     if ((rc = fleet_drop(r->directory, r->host, err)) < 0)
         return rc;
     stop_agent(r);
@@ -537,8 +541,9 @@ CLI_COMMAND(
     OPTION("--abandon-vms", given.abandon,
            "leave shut-off VMs, or the VMs of a dead host, on that host"),
     OPTION("--force", given.force,
-           "continue if no host can replace the voter, or if other hosts cannot\n"
-           "be reached over ssh; do not wake a host that is in standby"),
+           "continue if no host can replace the voter, if the host has the only\n"
+           "copy of a fence device, or if other hosts cannot be reached over ssh;\n"
+           "do not wake a host that is in standby"),
     OPTION("--directory DIR", given.directory,
            "the identity directory (default: from the context)"),
     HELP_TEXT(
