@@ -97,6 +97,32 @@ int beside_lists(const char *before, const char *ours, char **ret, struct err *e
     return merge(before, ours, "X509 CRL", names_of_list, ret, err);
 }
 
+static bool have_same_issuer(const gnutls_datum_t *a, const gnutls_datum_t *b)
+{
+    struct names x, y;
+    return names_of_list(a, &x) && names_of_list(b, &y) && strcmp(x.by, y.by) == 0;
+}
+
+bool beside_lists_match(const char *a, const char *b)
+{
+    gnutls_datum_t x, y;
+    for (size_t i = 0; next_block(&a, "X509 CRL", &x); i++) {
+        if (!next_block(&b, "X509 CRL", &y))
+            return false;
+        bool is_equal = x.size == y.size && memcmp(x.data, y.data, x.size) == 0;
+        if (i == 1 ? !have_same_issuer(&x, &y) : !is_equal)
+            return false;
+    }
+    return !next_block(&b, "X509 CRL", &y);
+}
+
+bool beside_has_list(const char *text)
+{
+    gnutls_datum_t pem;
+    struct names names;
+    return next_block(&text, "X509 CRL", &pem) && names_of_list(&pem, &names);
+}
+
 int beside_others(const char *file, const char *ours, char **ret, struct err *err _unused_)
 {
     struct buf text = {0};

@@ -14,6 +14,7 @@
 #include "agent/ctl/setup/selinux.h"
 #include "agent/ctl/setup/witness.h"
 #include "agent/setup/settings.h"
+#include "agent/setup/virconf.h"
 #include "proto/base/util.h"
 #include "proto/json_read.h"
 #include "tls/pki/beside.h"
@@ -134,6 +135,11 @@ static int find_libvirt(const json_t *order, enum libvirt_kind kind, struct chan
         return err_wrap(err, "%s", path);
     if (rc < 0)
         return err_wrap(err, "%s has an error that libvirt would reject", path);
+    _cleanup_(freep) char *revocations = identity_own_revocations();
+    if (revocations != NULL) {
+        _cleanup_(freep) char *before = text;
+        text = virconf_set(before, "crl_file", "\"" IDENTITY_CRL "\"");
+    }
     c->serve = add(c, path, serve, text);
     if (read_file(LIBVIRT "qemu.conf", &qemu, err) < 0)
         return -(int)err->code;

@@ -68,6 +68,10 @@ static int check_host(bool witness, struct err *err)
 
 static void show_identity(const json_t *order, bool believes)
 {
+    _cleanup_(freep) char *revocations = identity_own_revocations();
+    if (revocations != NULL && !witness_is_ordered(order))
+        printf(IDENTITY_CRL ": keep a current copy of %s beside the cluster's revocation list\n",
+               revocations);
     if (json_object_get(order, "files") != NULL)
         printf(HOST_PKI ": install the certificates of host %s in cluster %s; certificates from "
                         "other CAs are kept\n",
@@ -127,6 +131,7 @@ static int carry_out(const json_t *order, const struct changes *c, struct servic
     if ((rc = undo_begin(undo, err)) < 0 || (rc = identity_link(undo, err)) < 0 ||
         (rc = identity_install(json_object_get(order, "files"), text_of(order, "authorities"), undo,
                                err)) < 0 ||
+        (c->serve && (rc = identity_link_revocations(undo, err)) < 0) ||
         (rc = restore_labels(err)) < 0 || (rc = changes_write(c, undo, err)) < 0 ||
         (rc = run_program((const char *const[]){agent, "-n", NULL}, NULL, NULL, err)) < 0 ||
         (rc = services_start(s, undo, err)) < 0 || (rc = undo_settle(undo, err)) < 0)

@@ -10,6 +10,7 @@
 #include "agent/ctl/setup/services.h"
 #include "agent/setup/virconf.h"
 #include "proto/canon.h"
+#include "tls/pki/beside.h"
 #include "tls/pki/file.h"
 #include "tls/pki/handles.h"
 #include "tls/pki/layout.h"
@@ -96,6 +97,11 @@ char *identity_own_authorities(void)
 {
     return setting(libvirt_daemons(services_kind())->tls_conf, "ca_file",
                    HOST_PKI "/CA/cacert.pem");
+}
+
+char *identity_own_revocations(void)
+{
+    return setting(libvirt_daemons(services_kind())->tls_conf, "crl_file", IDENTITY_CRL);
 }
 
 bool identity_qemu_apart(const char *cluster)
@@ -256,10 +262,25 @@ static int mirror_own(struct err *err)
         (rc = file_make_directory(HOST_PKI "/libvirt/private", 0700, err)) < 0 ||
         (rc = link_usual("cert_file", HOST_PKI "/libvirt/servercert.pem", err)) < 0 ||
         (rc = link_usual("key_file", HOST_PKI "/libvirt/private/serverkey.pem", err)) < 0 ||
-        (rc = link_usual("crl_file", HOST_PKI "/CA/cacrl.pem", err)) < 0 ||
         (rc = file_read(path, FILE_MAX, &authorities, NULL, err)) < 0)
         return rc;
     return believe(authorities, err);
+}
+
+int identity_link_revocations(struct undo *undo, struct err *err)
+{
+    static const char others[] = IDENTITY_CRL BESIDE_OTHERS_SUFFIX;
+    _cleanup_(freep) char *own = identity_own_revocations();
+    int rc;
+    if (own == NULL)
+        return 0;
+    if ((rc = undo_file(undo, IDENTITY_CRL, err)) < 0 || (rc = undo_file(undo, others, err)) < 0)
+        return rc;
+    unlink(others);
+    if (symlink(own, others) < 0)
+        return err_set(err, ERR_IO, "%s: %m", others);
+    /* This link serves until the agent replaces it with both lists. */
+    return link_usual("crl_file", IDENTITY_CRL, err);
 }
 
 /* Keys that file_write_key has kept leave /etc/pki, which an undo must be able to restore. */

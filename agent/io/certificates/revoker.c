@@ -9,6 +9,7 @@
 #include "tls/pki/roots.h"
 
 #define RETRY_MS 5000
+#define RECHECK_MS 60000 /* other CAs publish their lists a few times a day at most */
 #define CRL_MAX (1 << 20)
 #define APPLIED "hypervisor-crl.pem" /* what libvirtd has, in the state directory */
 
@@ -19,6 +20,7 @@ struct work {
     int (*apply)(struct revoked *ret, unsigned *ret_ended, struct err *err);
     struct revoked revoked; /* .list NULL: nothing is new */
     unsigned ended;
+    bool is_recheck; /* of a list that is already in force */
     struct err err;
 };
 
@@ -44,8 +46,9 @@ static void work_drop(void *arg)
 
 /* ---- in the thread ---- */
 
-/* Where the folder is missing, nobody reads it. */
-static int put(const char *path, const char *list, struct err *err)
+/* Sets *ret to the new text of a file with lists, and leaves it NULL if the file is up to date or
+ * nobody reads it. While the other CAs' file is unusable, their last lists stay. */
+static int compose(const char *path, const char *ours, char **ret, struct err *err)
 {
     const char *slash = strrchr(path, '/');
     if (slash == NULL)
@@ -53,12 +56,23 @@ static int put(const char *path, const char *list, struct err *err)
     _cleanup_(freep) char *folder = xasprintf("%.*s", (int)(slash - path), path);
     if (access(folder, F_OK) < 0)
         return 0;
-    _cleanup_(freep) char *before = NULL, *all = NULL;
+    _cleanup_(freep) char *link = xasprintf("%s" BESIDE_OTHERS_SUFFIX, path);
+    _cleanup_(freep) char *before = NULL, *others = NULL, *all = NULL;
     int rc = file_read(path, CRL_MAX, &before, NULL, err);
-    if ((rc < 0 && rc != -ERR_NOT_FOUND) || (rc = beside_lists(before, list, &all, err)) < 0)
+    if (rc < 0 && rc != -ERR_NOT_FOUND)
         return rc;
     *err = (struct err){0};
-    return file_write_world_readable(path, all, err);
+    bool has_others = file_read(link, CRL_MAX, &others, NULL, NULL) == 0 && beside_has_list(others);
+    if ((rc = beside_lists(has_others ? others : before, ours, &all, err)) < 0)
+        return rc;
+    if (!beside_lists_match(or_empty(before), all))
+        *ret = TAKE_PTR(all);
+    return 0;
+}
+
+static int put(const char *path, const char *text, struct err *err)
+{
+    return text != NULL ? file_write_world_readable(path, text, err) : 0;
 }
 
 /* The roots, and of what stands there the issuers that are still below one of them: libvirt and
@@ -93,12 +107,22 @@ static int carry_out(struct work *w, struct revoked *ret, struct err *err)
     if ((rc = roots_pem(w->root, &roots, err)) < 0)
         return rc;
     _cleanup_(freep) char *all = xasprintf("%s%s", r.list, roots);
-    if (older != NULL && strcmp(older, all) == 0)
-        return 0;
     _cleanup_(freep) char *both = xasprintf("%s%s", r.list, r.issuers_list);
+    _cleanup_(freep) char *libvirt = NULL, *qemu = NULL;
+    if ((rc = compose(w->libvirt_crl, both, &libvirt, err)) < 0 ||
+        (rc = compose(w->qemu_crl, both, &qemu, err)) < 0)
+        return rc;
+    if (text_is(older, all)) {
+        if (libvirt == NULL && qemu == NULL)
+            return 0;
+        /* Another tool has changed a list. Without the roots, the record asks for a reload until
+         * one has succeeded. */
+        if ((rc = file_write(w->applied, r.list, strlen(r.list), 0600, FILE_ANY_GROUP, err)) < 0)
+            return rc;
+    }
     if ((rc = put_authorities(w->libvirt_crl, "cacert.pem", roots, err)) < 0 ||
         (rc = put_authorities(w->qemu_crl, "ca-cert.pem", roots, err)) < 0 ||
-        (rc = put(w->libvirt_crl, both, err)) < 0 || (rc = put(w->qemu_crl, both, err)) < 0 ||
+        (rc = put(w->libvirt_crl, libvirt, err)) < 0 || (rc = put(w->qemu_crl, qemu, err)) < 0 ||
         (rc = w->reload(&r, &w->ended, err)) < 0 ||
         (rc = file_write(w->applied, all, strlen(all), 0600, FILE_ANY_GROUP, err)) < 0)
         return rc;
@@ -152,6 +176,7 @@ static void start(struct revoker *r)
     const struct background_conf conf = {
         .run = work_run, .drop = work_drop, .done = work_done, .arg = r, .loop = r->conf.loop};
     struct err err;
+    w->is_recheck = !r->waits;
     if (background_start(&conf, w, &r->errand, &err) < 0)
         again(r);
     else
@@ -161,7 +186,7 @@ static void start(struct revoker *r)
 static void retry_due(uv_timer_t *timer)
 {
     struct revoker *r = timer->data;
-    if (r->errand == NULL && r->waits)
+    if (r->errand == NULL)
         start(r);
 }
 
@@ -178,8 +203,11 @@ static void work_done(void *arg, void *work)
     bool well = w->err.code == ERR_OK;
     if (!well)
         again(r);
-    r->conf.done(r->conf.arg, well && w->revoked.list != NULL ? &w->revoked : NULL, w->ended,
-                 &w->err);
+    else
+        uv_timer_start(&r->retry, retry_due, (uint64_t)r->conf.recheck_after, 0);
+    bool is_new = well && w->revoked.list != NULL;
+    if (!w->is_recheck || is_new || !well)
+        r->conf.done(r->conf.arg, is_new ? &w->revoked : NULL, w->ended, &w->err);
     if (r->waits && well) /* a newer one came meanwhile */
         start(r);
 }
@@ -193,6 +221,8 @@ struct revoker *revoker_open(const struct revoker_conf *conf)
     r->conf.qemu_crl = xstrdup(conf->qemu_crl);
     if (r->conf.retry_after == 0)
         r->conf.retry_after = RETRY_MS;
+    if (r->conf.recheck_after == 0)
+        r->conf.recheck_after = RECHECK_MS;
     uv_timer_init(conf->loop, &r->retry);
     r->retry.data = r;
     return r;

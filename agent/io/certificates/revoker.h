@@ -5,7 +5,11 @@
  * its live sessions of hosts that the list newly names end. Until libvirtd has done so it is tried
  * again: what it has is remembered in the state directory, over restarts. The work blocks, and is
  * done in a thread of its own; QEMU, and libvirtd as a client, read the list anew for each
- * connection. */
+ * connection.
+ *
+ * Other CAs' lists share these files, so the files are checked regularly: they follow a list that
+ * is linked beside them (tls/pki/beside.h), and get the cluster's list back if a tool replaces it.
+ */
 #ifndef SKEIN_AGENT_IO_CERTIFICATES_REVOKER_H
 #define SKEIN_AGENT_IO_CERTIFICATES_REVOKER_H
 
@@ -22,7 +26,8 @@ struct revoker_conf {
     /* Where to; "", or in no folder that exists: not at all. The authorities stand beside them, as
      * cacert.pem and ca-cert.pem. */
     const char *libvirt_crl, *qemu_crl;
-    msec retry_after; /* 0: 5 s */
+    msec retry_after;   /* 0: 5 s */
+    msec recheck_after; /* 0: a minute */
     void *arg;
     /* On the loop: this list holds now (NULL: nothing was new), and how many sessions were ended;
      * or err says why it does not yet, and it will be tried again. */

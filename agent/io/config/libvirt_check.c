@@ -116,6 +116,23 @@ static void check_service(const struct check *c)
                     c->host->directory, d->tls_conf);
 }
 
+/* libvirt reads crl_file when it starts, but the default file when the agent reloads it. */
+static void check_revocations(const struct check *c)
+{
+    const struct virconf_entry *own = virconf_find(&c->serves, "crl_file");
+    _cleanup_(freep) char *usual = xasprintf("%s/CA/cacrl.pem", c->host->pki);
+    if (own == NULL || strcmp(own->text, usual) == 0)
+        return;
+    _cleanup_(freep) char *link = xasprintf("%s" BESIDE_OTHERS_SUFFIX, usual);
+    _cleanup_(freep) char *remedy =
+        xasprintf("run skein setup for this host again, or run %s, remove crl_file, then %s",
+                  SHELL("ln -s %s %s", own->text, link), c->daemons->restart);
+    finding_add(c->f, "LIBVIRT_UNVERIFIED", remedy,
+                "%s/%s sets crl_file, so libvirt enforces either that file's revocations or the "
+                "cluster's, but not both",
+                c->host->directory, c->daemons->tls_conf);
+}
+
 static void check_qemu(const struct check *c)
 {
     const char *directory = c->host->directory, *restart = c->daemons->restart_qemu;
@@ -279,6 +296,7 @@ void libvirt_check(const struct libvirt_host *host, struct hv_findings *f)
     read_conf(&c, "qemu.conf", d->restart_qemu, &c.qemu);
     check_list(&c);
     check_service(&c);
+    check_revocations(&c);
     check_qemu(&c);
     check_auto_shutdown(&c);
     check_qemu_reads(&c);

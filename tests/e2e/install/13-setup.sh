@@ -52,7 +52,9 @@ check "hv1 serves TLS" serves hv1 'mkdir -p /etc/pki/CA /etc/pki/libvirt/private
     cp cacert.pem /etc/pki/CA/; cp servercert.pem /etc/pki/libvirt/; cp serverkey.pem /etc/pki/libvirt/private/
     echo "max_clients = 4000 # ours" >>/etc/libvirt/libvirtd.conf'
 check "hv2 does, from a folder of its own" serves hv2 'mkdir /etc/ssl/virt; cp cacert.pem server*.pem /etc/ssl/virt
-    printf "%s_file = \"/etc/ssl/virt/%s.pem\"\n" ca cacert cert servercert key serverkey >>/etc/libvirt/libvirtd.conf
+    touch index; printf "[ca]\ndefault_ca=own\n[own]\ndatabase=index\ndefault_md=sha256\n" >ca.conf
+    openssl ca -config ca.conf -gencrl -crldays 30 -cert cacert.pem -keyfile ca.key -out /etc/ssl/virt/crl.pem
+    printf "%s_file = \"/etc/ssl/virt/%s.pem\"\n" ca cacert cert servercert key serverkey crl crl >>/etc/libvirt/libvirtd.conf
     echo "tls_allowed_dn_list = [ \"O=Backup,CN=*\" ]" >>/etc/libvirt/libvirtd.conf
     echo "default_tls_x509_cert_dir = \"/etc/ssl/virt\"" >>/etc/libvirt/qemu.conf'
 served() { for host in hv1 hv2; do desk "virsh -c 'qemu+tls://$host/system?pkipath=/root/$host' list"; done; }
@@ -91,6 +93,8 @@ check "the doctor finds nothing" eval 'clean hv1; clean hv2; clean hv3'
 check "the second time nothing changes" prints "nothing to change" desk 'skein setup hv1 hv2 hv3 192.0.2.3'
 check "other clients are served" served
 check "own settings stay" on hv1 grep -q '^max_clients = 4000 # ours' /etc/libvirt/libvirtd.conf
+check "hv2 enforces its own revocations and the cluster's" wait_until 10 on hv2 sh -ec 'list=/etc/pki/CA/cacrl.pem
+    grep "^crl_file = .$list" /etc/libvirt/libvirtd.conf; [ $(grep -c BEGIN $list) = 3 ]; cmp $list.others /etc/ssl/virt/crl.pem'
 check "the guest runs on" runs hv1 web1
 check "the setup has raised no alarm" omits SKEIN_ alarms_so_far
 

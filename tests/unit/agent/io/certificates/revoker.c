@@ -69,6 +69,7 @@ static void open_revoker(struct fixture *t)
                                                      .libvirt_crl = libvirt,
                                                      .qemu_crl = qemu,
                                                      .retry_after = 20,
+                                                     .recheck_after = 20,
                                                      .arg = t,
                                                      .done = done,
                                                      .reload = reload});
@@ -183,6 +184,70 @@ static void test_closing_waits_for_nobody(void **state)
     give(t, t->first);
 }
 
+static bool has_list(struct fixture *t, const char *list)
+{
+    struct err err = {0};
+    _cleanup_(freep) char *path = path_in(&t->world, "CA/cacrl.pem"), *text = NULL;
+    assert_ok(file_read(path, 1 << 20, &text, NULL, &err), &err);
+    return strstr(text, list) != NULL;
+}
+
+static void stop_loop(uv_timer_t *timer)
+{
+    uv_stop(timer->loop);
+}
+
+/* Lets several checks pass, and ends early if one of them reports anything. */
+static void idle(struct fixture *t)
+{
+    uv_timer_start(&t->guard, stop_loop, 200, 0);
+    uv_run(&t->loop, UV_RUN_DEFAULT);
+    uv_timer_start(&t->guard, too_long, 60000, 0);
+}
+
+static void test_another_cas_list_stays_current(void **state)
+{
+    struct fixture *t = *state;
+    struct err err = {0};
+    struct world other;
+    _cleanup_(crt_freep) gnutls_x509_crt_t client = NULL;
+    _cleanup_(freep) char *older = NULL, *newer = NULL;
+    world_init(&other, "backup", UUID_ONE);
+    make_pair(&other, USE_LIBVIRT, "client", 365, NOW, NULL, &client);
+    assert_ok(pki_crl(&other.machines, NULL, NULL, 30, NOW, &older, &err), &err);
+    assert_ok(pki_crl(&other.machines, older, client, 30, NOW, &newer, &err), &err);
+    write_text(&t->world, "CA/cacrl.pem.others", older);
+    give(t, t->first);
+    assert_true(has_list(t, older));
+
+    refusals = 1;
+    write_text(&t->world, "CA/cacrl.pem.others", newer);
+    uv_run(&t->loop, UV_RUN_DEFAULT);
+    assert_written(t, t->first);
+    assert_true(has_list(t, newer) && !has_list(t, older));
+    assert_int_equal(reloads, 3);
+
+    /* A file that is being rewritten revokes no less, and nothing is reloaded without a change. */
+    write_text(&t->world, "CA/cacrl.pem.others", "-----BEGIN X509 CRL-----\n");
+    idle(t);
+    assert_true(has_list(t, newer));
+    assert_int_equal(reloads, 3);
+    world_done(&other);
+}
+
+static void test_a_replaced_list_returns(void **state)
+{
+    struct fixture *t = *state;
+    give(t, t->second);
+    write_text(&t->world, "CA/cacrl.pem", t->first);
+    uv_run(&t->loop, UV_RUN_DEFAULT);
+    assert_written(t, t->second);
+    write_text(&t->world, "CA/cacrl.pem", t->second); /* without the copy for the issuers */
+    uv_run(&t->loop, UV_RUN_DEFAULT);
+    assert_written(t, t->second);
+    assert_int_equal(reloads, 3);
+}
+
 static void assert_authorities(struct fixture *t, const char *wanted)
 {
     struct err err = {0};
@@ -236,7 +301,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_a_list_is_given_once),     TEST(test_it_is_tried_again),
         TEST(test_the_newest_counts),        TEST(test_roots_change),
-        TEST(test_closing_waits_for_nobody),
+        TEST(test_closing_waits_for_nobody), TEST(test_another_cas_list_stays_current),
+        TEST(test_a_replaced_list_returns),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -61,6 +61,11 @@ static void what_is_wrong_is_found(void **state)
     assert_false(has(&f, "LIBVIRT_OPEN") || has(&f, "LIBVIRT_PLAIN") ||
                  has(&f, "NO_LOCK_MANAGER") || has(&f, "MIGRATION_UNVERIFIED"));
 
+    assert_false(has(&f, "LIBVIRT_UNVERIFIED"));
+    write_file(directory, "libvirtd.conf", "crl_file = \"/etc/ssl/virt/crl.pem\"\n");
+    doctor_host(&conf, 0, &f);
+    assert_true(has(&f, "LIBVIRT_UNVERIFIED"));
+
     write_file(directory, "libvirtd.conf",
                "tls_no_verify_certificate = 1\nkeepalive_interval = -1\nauth_tls = \"sasl\"\n");
     write_file(directory, "qemu.conf", "security_driver = [ \"none\" ]\nkeepalive_interval = 5\n");
