@@ -6,11 +6,11 @@
 #include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/hosts_file.h"
 #include "agent/ctl/setup/fleet.h"
 #include "agent/ctl/setup/host.h"
 #include "agent/ctl/setup/identity.h"
+#include "agent/ctl/setup/undo_check.h"
 #include "agent/ctl/show/text.h"
 #include "agent/setup/settings.h"
 #include "planner/core/model/storage_rule.h"
@@ -127,25 +127,6 @@ static int given_order(const char *path, json_t **ret, struct err *err)
                    "--order %s: the input was not written by this version of skein setup", path);
 }
 
-/* The packages' removal scripts search for "are in standby". An agent that does not answer could
- * not wake a host either, so it prevents no removal. */
-static int check_no_host_in_standby(const struct cli *cli, struct err *err)
-{
-    _cleanup_json_ json_t *doc = fetch_optional(cli, "/v1/hosts?fields=name,state");
-    _cleanup_(buf_done) struct buf names = {0};
-    text_tidy_json(&doc);
-    JSON_EACH (host, json_at(doc, "hosts"))
-        if (json_path_equals(host, "state", "standby"))
-            buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", text_of(host, "name"));
-    if (names.len == 0)
-        return 0;
-    return err_set(err, ERR_CONFLICT,
-                   "these hosts are in standby, and stay off without the voters: %.200s; first run "
-                   "skein power disable && skein host wake --all, or go ahead with skein setup "
-                   "--undo --force, or with " HOST_IGNORE_STANDBY "=1 before apt or dnf",
-                   names.data);
-}
-
 static int this_host(const struct setup_args *a, struct err *err)
 {
     _cleanup_json_ json_t *order = NULL;
@@ -257,7 +238,9 @@ CLI_COMMAND(
     OPTION("-y, --yes", a.yes, "do not ask for confirmation"),
     OPTION("--dry-run", a.dry_run, "show the changes without making them"),
     OPTION("--undo", a.undo, "restore every file to its state before the setup"),
-    OPTION("--force", a.force, "with --undo: go ahead although hosts are in standby"),
+    OPTION("--force", a.force,
+           "with --undo: go ahead although hosts are in standby, or the\n"
+           "remaining hosts would lose their quorum"),
     OPTION("--witness HOST", a.witness,
            "also set up HOST as a witness, which votes but runs no VMs and\n"
            "needs no libvirt; two hosts need one for high availability"),
@@ -374,8 +357,8 @@ CLI_COMMAND(
         cli_print_json(facts);
         return 0;
     }
-    bool ignores_standby = a.force || is_nonempty(getenv(HOST_IGNORE_STANDBY));
-    if (a.undo && !many && !ignores_standby && check_no_host_in_standby(cli, err) < 0)
+    bool is_forced = a.force || is_nonempty(getenv(HOST_IGNORE_STANDBY));
+    if (a.undo && !many && !is_forced && undo_check_this_host(cli, err) < 0)
         return cli_failed(err);
     return (many ? fleet(cli, &a, err) : this_host(&a, err)) < 0 ? cli_failed(err) : 0;
 }

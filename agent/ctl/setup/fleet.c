@@ -6,6 +6,7 @@
 #include "agent/ctl/common/run.h"
 #include "agent/ctl/common/ssh.h"
 #include "agent/ctl/setup/fleet_priv.h"
+#include "agent/ctl/setup/undo_check.h"
 #include "proto/base/shell.h"
 #include "proto/base/version.h"
 #include "proto/canon.h"
@@ -335,10 +336,27 @@ int fleet_setup(struct inventory *hosts, const struct fleet_options *o, struct e
     "else skein setup --undo " how "; fi"
 #define IGNORE_STANDBY "export " HOST_IGNORE_STANDBY "=1; "
 
-static int undo_all(const struct ssh *ssh, struct ssh_task *tasks, size_t n,
-                    enum host_consent consent, bool ignores_standby, struct err *err)
+/* Each host judges the quorum, and must know by their names in the cluster who leaves with it. */
+static char *make_undo_preview(const json_t *notes, const struct inventory *hosts)
 {
-    ssh_all(ssh, ignores_standby ? IGNORE_STANDBY UNDO("--dry-run") : UNDO("--dry-run"), tasks, n);
+    _cleanup_json_ json_t *after = json_deep_copy(notes), *names = json_array();
+    struct buf command = {0};
+    fleet_forget(after, hosts);
+    JSON_EACH_MEMBER (name, address, json_at(notes, "hosts"))
+        if (json_object_get(json_at(after, "hosts"), name) == NULL)
+            json_array_append_new(names, json_string(name));
+    for (size_t i = 0; i < hosts->n; i++)
+        json_array_append_new(names, json_string(hosts->hosts[i].name));
+    _cleanup_(freep) char *list = json_join(names, ",");
+    shell_append_quoted_printf(&command, "export " UNDO_HOSTS_VARIABLE "=%s; ", list);
+    buf_adds(&command, UNDO("--dry-run"));
+    return buf_take(&command);
+}
+
+static int undo_all(const struct ssh *ssh, struct ssh_task *tasks, size_t n,
+                    enum host_consent consent, const char *preview, struct err *err)
+{
+    ssh_all(ssh, preview, tasks, n);
     if (fleet_failures(tasks, n, err) < 0)
         return -(int)err->code;
     size_t unchanged = 0;
@@ -361,7 +379,7 @@ static int undo_all(const struct ssh *ssh, struct ssh_task *tasks, size_t n,
 }
 
 int fleet_undo(struct inventory *hosts, const char *directory, enum host_consent consent,
-               bool ignores_standby, struct err *err)
+               bool is_forced, struct err *err)
 {
     _cleanup_(ssh_close) struct ssh ssh = {0};
     _cleanup_json_ json_t *notes = NULL;
@@ -371,7 +389,9 @@ int fleet_undo(struct inventory *hosts, const char *directory, enum host_consent
     struct ssh_task *tasks = xcalloc(hosts->n, sizeof *tasks);
     for (size_t i = 0; i < hosts->n; i++)
         tasks[i].host = &hosts->hosts[i];
-    int rc = undo_all(&ssh, tasks, hosts->n, consent, ignores_standby, err);
+    _cleanup_(freep) char *preview =
+        is_forced ? xstrdup(IGNORE_STANDBY UNDO("--dry-run")) : make_undo_preview(notes, hosts);
+    int rc = undo_all(&ssh, tasks, hosts->n, consent, preview, err);
     for (size_t i = 0; i < hosts->n; i++)
         ssh_task_done(&tasks[i]);
     free(tasks);

@@ -31,7 +31,7 @@ struct fleet_options {
 int fleet_setup(struct inventory *hosts, const struct fleet_options *o, struct err *err);
 /* directory: of the identity, which forgets them. */
 int fleet_undo(struct inventory *hosts, const char *directory, enum host_consent consent,
-               bool ignores_standby, struct err *err);
+               bool is_forced, struct err *err);
 
 /* Returns "ADDRESS:PORT", with an IPv6 address in brackets. The caller frees the text. */
 char *fleet_with_port(const char *address, const char *port);

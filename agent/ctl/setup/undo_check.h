@@ -1,0 +1,19 @@
+/* undo_check.h - refuses to undo the setup of hosts that the rest of the cluster depends on. */
+#ifndef SKEIN_AGENT_CTL_SETUP_UNDO_CHECK_H
+#define SKEIN_AGENT_CTL_SETUP_UNDO_CHECK_H
+
+#include "agent/ctl/common/cli.h"
+
+/* The hosts that a workstation undoes together with this one, separated by commas. */
+#define UNDO_HOSTS_VARIABLE "SKEIN_UNDO_HOSTS"
+
+/* `status` and `hosts` are the responses of /v1/status and /v1/hosts, or NULL. `leaving` lists the
+ * names of the hosts that are undone beside the one that has answered. */
+int undo_check_cluster(const json_t *status, const json_t *hosts, const json_t *leaving,
+                       struct err *err);
+
+/* Asks this host's agent. An agent that does not answer neither votes nor wakes a host, so it
+ * prevents nothing. */
+int undo_check_this_host(const struct cli *cli, struct err *err);
+
+#endif
