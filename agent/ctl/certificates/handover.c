@@ -52,6 +52,44 @@ int handover_orders(const struct cli *cli, const struct signer *signer, const js
     return 0;
 }
 
+/* Takes command, and lets it end with the entry. An entry that has expired meanwhile is skipped. */
+static int post_until(const struct cli *cli, const struct signer *signer, const json_t *entry,
+                      json_t *command, const char *route, struct err *err)
+{
+    json_int_t seconds = (time_at(entry, "until") - args_now()) / 1000;
+    if (seconds <= 0) {
+        json_decref(command);
+        return 0;
+    }
+    json_object_set_new(command, "seconds", json_integer(seconds));
+    return post(cli, signer, 0, command, route, err);
+}
+
+int handover_holds(const struct cli *cli, const struct signer *signer, const json_t *entries,
+                   struct err *err)
+{
+    JSON_EACH (hold, entries) {
+        json_t *command = json_pack("{s:s, s:s, s:s}", "type", "hold", "vm", text_of(hold, "vm"),
+                                    "uuid", text_of(hold, "uuid"));
+        if (post_until(cli, signer, hold, command, "/v1/holds", err) < 0)
+            return err_wrap(err, "the hold of %s", text_of(hold, "vm"));
+    }
+    return 0;
+}
+
+int handover_freezes(const struct cli *cli, const struct signer *signer, const json_t *entries,
+                     struct err *err)
+{
+    JSON_EACH (freeze, entries) {
+        json_t *command = json_pack("{s:s}", "type", "freeze");
+        if (!json_path_is_true(freeze, "suspends_ha"))
+            json_object_set_new(command, "keep_ha", json_true());
+        if (post_until(cli, signer, freeze, command, "/v1/freezes", err) < 0)
+            return err_wrap(err, "freeze %.12s", text_of(freeze, "id"));
+    }
+    return 0;
+}
+
 /* Empties values. */
 static int set_values(const struct cli *cli, const struct signer *signer, json_t *values,
                       struct err *err)

@@ -10,6 +10,8 @@ typedef int handover_function(const struct cli *cli, const struct signer *signer
 
 handover_function handover_high_availability; /* "consent" of GET /v1/ha */
 handover_function handover_orders;            /* the policies' orders of GET /v1/orders */
+handover_function handover_holds;             /* of GET /v1/holds */
+handover_function handover_freezes;           /* of GET /v1/freezes */
 handover_function handover_settings;          /* of GET /v1/config */
 handover_function handover_tags;              /* of GET /v1/tags */
 

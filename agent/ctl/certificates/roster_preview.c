@@ -66,6 +66,7 @@ static const struct kind {
     const char *consequence;      /* with the remedy */
     bool stays;                   /* the entry stays in force on the current hosts */
     handover_function *hand_over; /* NULL: another admin cannot take it over */
+    bool restricts; /* a stolen key may have signed it, so it is taken over only on request */
 } kinds[] = {
     {HIGH_AVAILABILITY, "/v1/ha", "consent", has_no_problem, .needs = ROLE_ADMIN,
      .consequence = "all fencing and restarts until an admin runs skein ha enable again (skein ha "
@@ -87,9 +88,11 @@ static const struct kind {
     {"token", "/v1/tokens", "tokens", is_open, "host", "created", ROLE_ADMIN, .what = "join tokens",
      .consequence = "create new ones with skein token create"},
     {"hold", "/v1/holds", "holds", NULL, "vm", .needs = ANY_SIGNER, .what = "holds",
-     .consequence = "the VMs can migrate until you run skein vm hold again"},
+     .consequence = "the VMs can migrate until you run skein vm hold again",
+     .hand_over = handover_holds, .restricts = true},
     {"freeze", "/v1/freezes", "freezes", is_users_freeze, "id", .needs = ANY_SIGNER,
-     .what = "freezes", .consequence = "plans can start until you run skein freeze again"},
+     .what = "freezes", .consequence = "plans can start until you run skein freeze again",
+     .hand_over = handover_freezes, .restricts = true},
     {"setting", "/v1/config", "settings", NULL, "key", .needs = ROLE_ADMIN, .what = "settings",
      .consequence = "set them again with skein config set", .stays = true,
      .hand_over = handover_settings},
@@ -265,12 +268,25 @@ static void announce(FILE *to, const struct kind *kind, const char *user, const 
     fflush(to);
 }
 
+/* A dry run shows what the same command would do. */
+static bool has_terminal(const struct roster_preview *preview)
+{
+    return preview->mode != PREVIEW_UNATTENDED && isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+}
+
+static bool is_inherited(const struct roster_preview *preview, const struct kind *kind)
+{
+    if (kind->restricts)
+        return preview->takes_over || has_terminal(preview);
+    return kind->hand_over != NULL;
+}
+
 /* Prints the affected items, and appends each of them to one of the two lists. */
-static void show(FILE *to, const struct affected *affected, bool takes_over, json_t *ends,
-                 json_t *taken_over)
+static void show(const struct roster_preview *preview, const struct affected *affected,
+                 bool has_heir, json_t *ends, json_t *taken_over)
 {
     for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
-        bool is_taken = takes_over && kinds[i].hand_over != NULL;
+        bool is_taken = has_heir && is_inherited(preview, &kinds[i]);
         _cleanup_json_ json_t *by_user = json_object();
         JSON_EACH (item, affected->items[i]) {
             json_array_append(is_taken ? taken_over : ends, item);
@@ -279,7 +295,7 @@ static void show(FILE *to, const struct affected *affected, bool takes_over, jso
         }
         JSON_EACH_MEMBER (user, items, by_user) {
             if (is_taken)
-                announce(to, &kinds[i], user, items);
+                announce(preview->to, &kinds[i], user, items);
             else
                 warn(&kinds[i], user, items);
         }
@@ -293,11 +309,6 @@ static void show(FILE *to, const struct affected *affected, bool takes_over, jso
 
 /* ---- the handover ---- */
 
-static bool can_ask(const struct roster_preview *preview)
-{
-    return preview->mode == PREVIEW_ASK && isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
-}
-
 /* The key may have been stolen, so nobody inherits its approval of future plans unasked. */
 static int confirm_handover(const struct roster_preview *preview, const struct affected *affected,
                             struct err *err)
@@ -305,10 +316,10 @@ static int confirm_handover(const struct roster_preview *preview, const struct a
     const json_t *order = find_item(affected, STANDING_ORDER);
     if (preview->takes_over)
         return 0;
-    if (can_ask(preview) && !confirm("Take these over?"))
+    if (has_terminal(preview) && !confirm("Take these over?"))
         return err_set(err, ERR_CANCELLED,
                        "nothing was signed; to let all of it end, add --no-take-over");
-    if (can_ask(preview) || order == NULL)
+    if (has_terminal(preview) || order == NULL)
         return 0;
     return err_set(err, ERR_CONFLICT,
                    "nothing was signed, because this change would suspend the automatic policies "
@@ -318,15 +329,15 @@ static int confirm_handover(const struct roster_preview *preview, const struct a
 }
 
 /* This precedes the roster's change, so that the VMs are protected throughout. */
-static int take_over(const struct cli *cli, const struct change *c, const struct affected *affected,
-                     struct err *err)
+static int take_over(const struct roster_preview *preview, const struct change *c,
+                     const struct affected *affected, struct err *err)
 {
     _cleanup_(sign_closep) struct signer *signer =
         sign_borrow_identity(&c->a->cluster, c->admin, "taken over before a change of the roster");
     for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
-        if (kinds[i].hand_over == NULL || json_array_size(affected->entries[i]) == 0)
+        if (!is_inherited(preview, &kinds[i]) || json_array_size(affected->entries[i]) == 0)
             continue;
-        if (kinds[i].hand_over(cli, signer, affected->entries[i], err) < 0)
+        if (kinds[i].hand_over(preview->cli, signer, affected->entries[i], err) < 0)
             return err_wrap(err,
                             "the roster is unchanged, because the handover has failed (run the "
                             "command again, or add --no-take-over)");
@@ -365,7 +376,7 @@ static int settle(struct roster_preview *preview, const struct change *c,
     bool has_heir = !preview->lets_end && can_take_over(c);
     json_t *ends = json_put_array(preview->result, "ends");
     json_t *taken_over = json_put_array(preview->result, "taken_over");
-    show(preview->to, affected, has_heir, ends, taken_over);
+    show(preview, affected, has_heir, ends, taken_over);
     if (affected->failure.code != ERR_OK && json_array_size(ends) == 0)
         json_object_set_new(preview->result, "ends", json_null());
     if (preview->mode == PREVIEW_ONLY) {
@@ -390,7 +401,7 @@ static int settle(struct roster_preview *preview, const struct change *c,
         return 0;
     if (confirm_handover(preview, affected, err) < 0)
         return -(int)err->code;
-    return take_over(preview->cli, c, affected, err);
+    return take_over(preview, c, affected, err);
 }
 
 /* ---- the roster itself ---- */
@@ -465,7 +476,7 @@ int roster_preview_revocation(struct roster_preview *preview, const struct autho
     if (roster_by_name(a->roster, user) == NULL)
         return 0;
     list_affected(preview->cli, &change, &affected);
-    show(preview->to, &affected, false, ends, NULL);
+    show(preview, &affected, false, ends, NULL);
     if (preview->lets_end)
         return 0;
     if (may_stop_ha_unseen(&change, &affected))

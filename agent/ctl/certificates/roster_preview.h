@@ -17,7 +17,7 @@ struct roster_preview {
     FILE *to;              /* for the changes; warnings go to stderr */
     enum preview_mode mode;
     /* Without either flag, high availability, settings and tags are taken over. Standing orders
-     * approve future plans, and so need an answer or a flag. */
+     * approve future plans, and so need an answer or a flag, as do holds and freezes. */
     bool takes_over; /* --take-over */
     bool
         lets_end; /* --no-take-over, or --force of a revocation: sign nothing, and refuse nothing */
@@ -28,8 +28,8 @@ struct roster_preview {
 /* The options (declare.h) that set these flags. */
 #define HANDOVER_OPTIONS(takes_over, lets_end)                                                     \
     OPTION("--take-over", takes_over,                                                              \
-           "sign the user's automatic policies, high availability, settings\n"                     \
-           "and tags with your key, without a question"),                                          \
+           "sign the user's automatic policies, high availability, settings,\n"                    \
+           "tags, holds and freezes with your key, without a question"),                           \
         OPTION("--no-take-over", lets_end,                                                         \
                "take nothing over, even if high availability then stops")
 
