@@ -11,6 +11,7 @@
 #define LOOK_EVERY 1000
 /* A guest that is still booting misses the request to shut down, so the request is repeated. */
 #define REPEAT_MS 10000
+#define LAST_CHANCE_MS 30000 /* after a restart of the agent; most guests are off by then */
 
 static bool is_suspend(const struct action *a)
 {
@@ -102,6 +103,10 @@ static void runs_on(struct action *a, struct step *s)
         err_set(&err, ERR_CANCELLED,
                 "the plan was cancelled; a guest that already received the request may still shut "
                 "down");
+    else if (err.code == ERR_OK && !is_suspend(a) && a->repeat_mono == 0)
+        /* The guest may have missed the request, or may have been started again since. */
+        err_set(&err, ERR_TIMEOUT, "the agent was restarted during the shutdown, and %s is running",
+                a->record->vm);
     else if (err.code == ERR_OK)
         err_set_cause(&err, ERR_TIMEOUT, CAUSE_SHUTDOWN_IGNORED,
                       "%s is still running after the request to stop", a->record->vm);
@@ -114,7 +119,18 @@ static bool has_started_again(const struct action *a, const struct hv_seen *seen
     return a->run != 0 && seen->run != 0 && seen->run != a->run;
 }
 
-/* After the order. Gone for good it cannot be: its definition was seen. */
+/* The VM had a definition, so only a user or another tool can have taken it away. */
+static void end_without_vm(struct action *a, struct step *s)
+{
+    struct err err;
+    if (a->state == EXEC_RUNNING)
+        action_goto(a, s, EXEC_SETTLE, "the VM has left this host");
+    err_set(&err, ERR_CONFLICT, "%s was migrated or deleted outside Skein before it had stopped",
+            a->record->vm);
+    action_undone(a, s, &err);
+}
+
+/* After the order. */
 static void seen_after(struct action *a, struct step *s, const struct hv_seen *seen)
 {
     bool over = s->now.mono >= a->run_until_mono || a->cancelled || a->outcome.code != ERR_OK;
@@ -127,8 +143,8 @@ static void seen_after(struct action *a, struct step *s, const struct hv_seen *s
         if (a->state == EXEC_RUNNING)
             action_goto(a, s, EXEC_SETTLE, "the VM has been shut off");
         action_done(a, s, "the VM has stopped, and was started again outside Skein");
-    } else if (a->state == EXEC_SETTLE && !seen->present) {
-        action_needs_operator(a, s, "the VM unexpectedly disappeared from this host");
+    } else if (!seen->present) {
+        end_without_vm(a, s);
     } else if (a->state == EXEC_SETTLE && over && !seen->job) {
         runs_on(a, s);
     } else if (a->state == EXEC_RUNNING && over && !a->migrating) {
@@ -145,6 +161,8 @@ static void seen_again(struct action *a, struct step *s, const struct hv_seen *s
         action_resolved(a, s, true, "the VM is shut off");
     else if (seen->present && seen->state == SKEIN__VM_STATE__VM_RUNNING && !seen->job)
         action_resolved(a, s, false, "it runs on");
+    else if (!seen->present)
+        action_resolved(a, s, false, "the VM was migrated or deleted outside Skein");
 }
 
 /* A save runs for as long as it advances. Aborting a stalled save resumes the guest. */
@@ -188,6 +206,11 @@ static void vm_tick(struct exec *e _unused_, struct action *a, struct step *s)
 static void vm_adopt(struct action *a, struct step *s)
 {
     time_limit_start(a, s);
+    /* The guest is not asked again, so it gets only the rest of its time. */
+    msec elapsed = MAX(sat_sub(s->now.wall, (msec)a->record->started_at_ms), (msec)0);
+    msec rest = MAX(a->run_until_mono - s->now.mono - elapsed, (msec)LAST_CHANCE_MS);
+    if (!is_suspend(a))
+        a->run_until_mono = MIN(a->run_until_mono, s->now.mono + rest);
     a->deadline_mono = a->run_until_mono; /* it may still be on its way down */
 }
 

@@ -162,25 +162,18 @@ static void a_restart_does_not_ask_twice(void **state)
     attempt_done(&t);
 }
 
-/* Nobody was to take it away. That it is still not there is no news; that it runs again is. */
-static void a_vm_that_vanished_needs_an_operator_until_it_is_back(void **state)
+/* The inventory reports the VM if no host has it any longer. */
+static void a_vm_that_a_user_takes_away_ends_the_action(void **state _unused_)
 {
-    (void)state;
     struct attempt t;
     stop_init(&t, "shutdown", "shutdown");
     start(&t);
     run(&t.w, 5000);
-    const struct dom was = t.w.doms[0][1];
     t.w.doms[0][1] = (struct dom){0};
-    run(&t.w, t.w.hosts[0].conf.action_timeout + 5000);
-    assert_int_equal(the_action(&t)->state, EXEC_NEEDS_OPERATOR);
-    run(&t.w, 3 * EXEC_WATCH_EVERY);
-    assert_int_equal(the_action(&t)->state, EXEC_NEEDS_OPERATOR);
-    t.w.doms[0][1] = was;
-    run(&t.w, 2 * EXEC_WATCH_EVERY);
+    run(&t.w, 5000);
     assert_int_equal(the_action(&t)->state, EXEC_UNDONE);
-    assert_non_null(
-        strstr(the_action(&t)->record->message, "it runs on; the action previously needed"));
+    assert_string_equal(the_action(&t)->record->code, "CONFLICT");
+    assert_non_null(strstr(the_action(&t)->record->message, "migrated or deleted outside Skein"));
     attempt_done(&t);
 }
 
@@ -390,7 +383,7 @@ int main(void)
         cmocka_unit_test(a_vm_that_a_user_has_restarted_is_not_asked_again),
         cmocka_unit_test(a_restart_does_not_ask_twice),
         cmocka_unit_test(a_save_times_out_only_after_its_last_advance),
-        cmocka_unit_test(a_vm_that_vanished_needs_an_operator_until_it_is_back),
+        cmocka_unit_test(a_vm_that_a_user_takes_away_ends_the_action),
         cmocka_unit_test(without_an_order_nothing_is_stopped),
         cmocka_unit_test(hooks_are_asked),
         cmocka_unit_test(a_signed_tag_selects_a_hook),
