@@ -223,6 +223,7 @@ struct all_vm {
     bool is_resting;          /* the policy may have shut it down, and it has not started since */
     bool is_start_unreported; /* Skein has ended that rest, but no host has reported the start */
     bool works_late;          /* a user has started it after the policy's shutdown */
+    bool is_start_hidden;     /* ... while its host was cut off, and the host is not back yet */
     msec closes_at, opens_at; /* wall clock; the policy keeps it off in between. 0: never */
     msec kept_off_at;         /* wall clock; when a user or an open plan last delayed its start */
     enum all_drain_stop drain_stop;

@@ -69,12 +69,18 @@ void all_note_office_stop(struct sim *s, const struct plan *p, int vm)
     v->is_resting = true;
 }
 
+static bool is_in_touch(const struct sim *s, int host)
+{
+    return all_is_well(s, host) && all_has_stable_leader(s);
+}
+
 void all_note_office_start(struct sim *s, int vm, bool by_skein)
 {
     struct all_vm *v = &s->all->vms[vm];
     if (v->is_resting && !by_skein)
         v->works_late = true;
     v->is_start_unreported = v->is_resting && by_skein;
+    v->is_start_hidden = v->is_resting && !by_skein && !is_in_touch(s, v->last_host);
     v->is_resting = false;
 }
 
@@ -90,6 +96,10 @@ static bool is_kept_off_by_user(const struct sim *s, int vm)
 static bool is_start_under_way(const struct sim *s, int vm)
 {
     FOR_EACH_PLAN (p, s->witness) {
+        /* A user may turn a plan down between two steps of the simulation. */
+        if (all_was_turned_down(p) && all_wall(s) - p->changed_at <= 2 * ALL_STEP_MS &&
+            FIND_BY_TEXT(p->body->moves, p->body->n_moves, uuid, s->uuids[vm]) != NULL)
+            return true;
         if (!all_plan_is_open(p))
             continue;
         if (all_find_open_action(s, p, vm) != NULL)
@@ -114,7 +124,9 @@ void all_advance_office(struct sim *s)
         if (v->is_resting && (is_kept_off_by_user(s, vm) || is_start_under_way(s, vm)))
             v->kept_off_at = all_wall(s);
         /* Nobody can tell a user's shutdown from the one that the policy has requested. */
-        if (v->is_resting)
+        if (ha_running_on(s, vm) >= 0 && is_in_touch(s, v->last_host))
+            v->is_start_hidden = false;
+        if (v->is_resting || (v->is_start_hidden && ha_running_on(s, vm) < 0))
             guest->start_requested = true;
         /* Switching the policy on again is a newer decision than the user's start. */
         if (guest->shut_down || !library_is_on(state_library(s->witness), ALL_OFFICE_POLICY))
@@ -125,5 +137,11 @@ void all_advance_office(struct sim *s)
 bool all_may_rest(const struct sim *s, int vm)
 {
     const struct all_vm *v = &s->all->vms[vm];
-    return v->is_resting && all_wall(s) <= get_deadline(s, MAX(v->opens_at, v->kept_off_at));
+    if (!v->is_resting)
+        return false;
+    msec due_at = MAX(v->opens_at, v->kept_off_at);
+    /* The policy sees the VM again when its host returns. Until then, a finding is required. */
+    if (all_is_well(s, v->last_host))
+        due_at = MAX(due_at, SIM_WALL + s->skipped + s->all->hosts[v->last_host].unwell_at);
+    return all_wall(s) <= get_deadline(s, due_at);
 }

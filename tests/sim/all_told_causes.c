@@ -156,9 +156,20 @@ static bool shares_subject(const struct sim *s, const struct told_work *work,
     return false;
 }
 
-static bool has_reached_limit(const struct sim *s, const struct told_work *work,
-                              const struct progress *progress _unused_)
+/* Permits pause for less than a minute, so that the vote of such a host can move. */
+static bool has_endangered_voter(const struct sim *s)
 {
+    for (int host = 0; host < s->n_hosts; host++)
+        if (all_is_voter(s, host) && (!all_is_well(s, host) || all_get_room(s, host)->rise > 0))
+            return true;
+    return false;
+}
+
+static bool has_reached_limit(const struct sim *s, const struct told_work *work,
+                              const struct progress *progress)
+{
+    if (strstr(progress->message, "the replacement of a voter") != NULL)
+        return has_endangered_voter(s);
     FOR_EACH_ITEM (item, work->plan) {
         if (item->move->step != plan_step(work->plan) || plan_action_ended(plan_item_state(item)))
             continue;
@@ -258,13 +269,29 @@ static bool has_forbidden_action(const struct sim *s, const struct plan *p)
     return false;
 }
 
+/* A voter stays up until the other voters have reported that they can wake it. */
+static bool awaits_waker(const struct sim *s, const struct plan_move *m, const char *message)
+{
+    if (m->type != PLAN_STANDBY || !all_is_voter(s, sim_host_index(s, m->to)))
+        return false;
+    for (int host = 0; host < s->n_hosts; host++) {
+        _cleanup_(freep) char *cause = xasprintf("%s has not reported", s->hosts[host].name);
+        if (all_is_voter(s, host) && !all_is_well(s, host) && strstr(message, cause) != NULL)
+            return true;
+    }
+    return false;
+}
+
 /* A standby or a wake-up also waits for the other plans that use its host. */
 static bool has_unsafe_action(const struct sim *s, const struct told_work *work,
                               const struct progress *progress)
 {
-    FOR_EACH_ITEM (item, work->plan)
+    FOR_EACH_ITEM (item, work->plan) {
         if (plan_move_is_power(item->move) && is_used_by_other_plan(s, work->plan, item->move->to))
             return true;
+        if (awaits_waker(s, item->move, progress->message))
+            return true;
+    }
     return has_forbidden_action(s, work->plan) || has_troubled_action(s, work, progress);
 }
 
