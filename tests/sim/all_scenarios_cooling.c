@@ -162,7 +162,24 @@ static void evacuation_loses_one_destination(struct sim *s)
     run_for(s, 3 * MINUTE); /* check P2 judges the plan */
 }
 
+static void require_approvers_for_vm1(struct sim *s)
+{
+    s->ha->vms[0].is_gold = true;
+    s->ha->vms[1].is_gold = false;
+    all_set_gates(s, json_pack("[{s:s, s:{s:s}, s:i}]", "name", "gold", "tags", ALL_VM_TAG,
+                               ALL_VM_TAG_VALUE, "approvers", 2));
+}
+
+static void parts_of_evacuation_follow_at_once(struct sim *s)
+{
+    all_get_room(s, HV4)->rise = COOLING_LOSS;
+    EXPECT_WITHIN(s, 10 * MINUTE, count_evacuations(s) > 0);
+    EXPECT_WITHIN(s, 10000, count_evacuations(s) == 2);
+}
+
 const struct all_scenario all_cooling_scenarios[] = {
+    {"parts-of-evacuation-follow-at-once", 4, "cooling", "44",
+     .play = parts_of_evacuation_follow_at_once, .arrange = require_approvers_for_vm1},
     {"blocked-relief-is-reported", 3, "cooling", "11", .play = blocked_relief_is_reported,
      .arrange = pin_vms},
     {"evacuated-vm-returns-to-hot-room", 4, "cooling", "1",

@@ -360,6 +360,104 @@ static void waiting_shutdown_delays_no_start(struct sim *s)
     EXPECT_WITHIN(s, 5 * MINUTE, ha_running_on(s, 1) < 0);
 }
 
+/* ---- a plan that has begun, and then waits ---- */
+
+static void require_canary(struct sim *s)
+{
+    all_set_gates(s, json_pack("[{s:s, s:[s], s:i, s:i}]", "name", "canary", "classes", "optimise",
+                               "canary", 1, "soak_seconds", 2 * NOTICE_S));
+}
+
+/* vm1 is off, and the shutdown of vm2 waits for the soak time. */
+static void stop_canary(struct sim *s, const char *policy)
+{
+    tag_vm(s, 0, NAME);
+    tag_vm(s, 1, NAME);
+    close_office(s);
+    activate(s, policy);
+    EXPECT_WITHIN(s, NOTICED_MS, ha_running_on(s, 0) < 0);
+}
+
+static void expect_morning(struct sim *s)
+{
+    open_office(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) >= 0);
+    for (msec until = s->now + 4 * MINUTE; s->now < until && !s->failed; step(s))
+        EXPECT(s, ha_running_on(s, 1) >= 0);
+}
+
+static void soak_outlasts_the_night(struct sim *s)
+{
+    stop_canary(s, switching_policy);
+    expect_morning(s);
+    EXPECT(s, !has_open_plan(s));
+}
+
+static void pause_outlasts_night_and_leader(struct sim *s)
+{
+    stop_canary(s, switching_policy);
+    char plan[PLAN_ID_SIZE] = "";
+    FOR_EACH_PLAN (p, s->witness)
+        snprintf(plan, sizeof plan, "%s", p->body->id);
+    EXPECT(s, all_send_about_plan(s, ALL_ADMIN, "pause", plan));
+    expect_morning(s);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:i}", "type", "freeze", "seconds", 20)));
+    EXPECT(s, all_send_about_plan(s, ALL_ADMIN, "resume", plan));
+    restart_all_agents(s);
+    run_for(s, 2 * MINUTE);
+    EXPECT(s, ha_running_on(s, 1) >= 0 && !has_open_plan(s));
+}
+
+static void new_leader_continues_shutdowns(struct sim *s)
+{
+    stop_canary(s, switching_policy);
+    run_for(s, 2 * NOTICE_S * 1000 - 10000);
+    s->ha->vms[1].shut_down = true;
+    restart_all_agents(s);
+    EXPECT_WITHIN(s, MINUTE, has_plan_in(s, ALL_PLAN(SUCCEEDED)));
+    EXPECT(s, ha_running_on(s, 1) < 0);
+}
+
+/* The policy asks for the start of vm1 together with the shutdown of vm3, which has to wait. */
+static void start_passes_further_shutdown(struct sim *s)
+{
+    static const char policy[] =
+        "local P = policy { name = 'mine', api = 2, scope = { power_policy = 'mine' } }\n"
+        "function P.plan(c)\n"
+        "    local is_night = c:host('hv1').tags.now\n"
+        "    c:stop(c.vms:where(function(vm) return is_night or vm.name ~= 'vm1' end))\n"
+        "    if not is_night then c:start(c.stopped_vms:where{ name = 'vm1' }) end\n"
+        "end\n"
+        "return P\n";
+    stop_canary(s, policy);
+    tag_vm(s, 2, NAME);
+    open_office(s);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) >= 0);
+    EXPECT(s, ha_running_on(s, 1) >= 0 && ha_running_on(s, 2) >= 0);
+    s->ha->vms[1].shut_down = s->ha->vms[2].shut_down = true;
+    EXPECT_WITHIN(s, 6 * MINUTE, ha_running_on(s, 1) < 0 && ha_running_on(s, 2) < 0);
+}
+
+/* ---- a shutdown that its host cannot follow ---- */
+
+static void deaf_guest_moves_with_virsh(struct sim *s)
+{
+    ask_deaf_guest(s, 2 * MINUTE);
+    world_move_by_hand(s, 0, HV2);
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) == HV2);
+    EXPECT_WITHIN(s, 20000, has_plan_in(s, ALL_PLAN(FAILED)));
+    EXPECT(s, !has_finding(s, "SKEIN_NEEDS_OPERATOR"));
+}
+
+static void agent_is_away_during_shutdown(struct sim *s)
+{
+    ask_deaf_guest(s, 2 * MINUTE);
+    agent_crash(s, &s->hosts[HV4], 10 * MINUTE);
+    run_for(s, 11 * MINUTE);
+    EXPECT(s, !has_finding(s, "SKEIN_NEEDS_OPERATOR") && !has_finding(s, "SKEIN_SHUTDOWN_IGNORED"));
+    EXPECT_WITHIN(s, NOTICED_MS, ha_running_on(s, 0) < 0);
+}
+
 /* ---- migrations ---- */
 
 static void migrations_of_reverted_policy(struct sim *s)
@@ -404,6 +502,16 @@ const struct all_scenario all_policy_scenarios[] = {
      .arrange = delay_plans_on_hv2},
     {"waiting-shutdown-delays-no-start", 4, "", "42", .play = waiting_shutdown_delays_no_start,
      .arrange = delay_plans_on_hv2},
+    {"soak-outlasts-the-night", 4, "", "44", .play = soak_outlasts_the_night,
+     .arrange = require_canary},
+    {"pause-outlasts-night-and-leader", 4, "", "44", .play = pause_outlasts_night_and_leader,
+     .arrange = require_canary},
+    {"new-leader-continues-shutdowns", 4, "", "44", .play = new_leader_continues_shutdowns,
+     .arrange = require_canary},
+    {"start-passes-further-shutdown", 4, "", "444", .play = start_passes_further_shutdown,
+     .arrange = require_canary},
+    {"deaf-guest-moves-with-virsh", 4, "", "44", .play = deaf_guest_moves_with_virsh},
+    {"agent-is-away-during-shutdown", 4, "", "44", .play = agent_is_away_during_shutdown},
     {"start-for-a-time", 4, "", "44", .play = start_for_a_time},
     {"user-overtakes-start-of-policy", 4, "", "44", .play = user_overtakes_start_of_policy},
     {"stopped-vm-moves-with-virsh", 4, "", "44", .play = stopped_vm_moves_with_virsh},

@@ -2,6 +2,8 @@
 
 #include "agent/core/arbiter/claims.h"
 #include "agent/core/arbiter/shutdowns.h"
+#include "planner/core/model/power_policies.h"
+#include "planner/core/model/tag_key.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -14,26 +16,43 @@ static bool is_approved_plan_of(const struct plan *p, const char *policy)
            strcmp(p->body->policy, policy) == 0;
 }
 
-/* A start can wait for hours, for a time window or for the copy of the VM's disks. */
-static bool start_plan_lingers(const struct plan *p, msec wall)
+/* A plan that stops or starts VMs can wait for hours: for a time window, a canary, a user who has
+ * paused it, an unreachable host, a guest or the copy of a VM's disks. */
+static bool is_slow_power_plan(const struct plan *p, msec wall)
 {
     if (!p->body->vm_power || is_within(wall, p->changed_at, SLOW_PLAN_MS))
         return false;
-    bool has_open_start = false;
+    bool has_open_action = false;
     for (const struct plan_item *item = p->items; item < p->items + p->body->n_moves; item++) {
         if (plan_action_ended(plan_item_state(item)) || item->move->type == PLAN_MIGRATE)
             continue;
-        if (item->move->type != PLAN_START)
+        if (plan_move_is_power(item->move))
             return false;
-        has_open_start = true;
+        has_open_action = true;
     }
-    return has_open_start;
+    return has_open_action;
+}
+
+/* Returns true if a guest of the plan has not been asked to shut down yet, or has only just. */
+static bool has_coming_shutdown(const struct plan *p, msec wall)
+{
+    for (const struct plan_item *item = p->items; item < p->items + p->body->n_moves; item++) {
+        if (item->move->type != PLAN_SHUTDOWN || plan_action_ended(plan_item_state(item)))
+            continue;
+        if (!plan_item_live(item) ||
+            is_within(wall, (msec)item->permit->issued_at_ms, SLOW_PLAN_MS))
+            return true;
+    }
+    return false;
 }
 
 /* A plan that only waits for slow guests or slow starts occupies nothing but their VMs. */
 static bool lingers(const struct arbiter *a, const struct plan *p)
 {
-    return shutdown_plan_lingers(p, a->s->now.wall) || start_plan_lingers(p, a->s->now.wall);
+    msec wall = a->s->now.wall;
+    if (shutdown_plan_lingers(p, wall))
+        return true;
+    return is_slow_power_plan(p, wall) && !has_coming_shutdown(p, wall);
 }
 
 static bool occupies_scope_of(const struct arbiter *a, const struct plan *p, const char *policy)
@@ -109,11 +128,12 @@ static bool occupies_only_its_vms(const struct arbiter *a, const struct plan *p)
     return p->body->emergency || get_scope(a, p->body) == SCOPE_DRAIN;
 }
 
-/* A restart or a user has moved the VM while its migration was waiting, so that can never run. */
+/* Other work or a user has moved the VM while its action was waiting, so that can never run. */
 static bool has_left_source(const struct arbiter *a, const struct plan_item *item)
 {
     const struct view_host *host = NULL;
-    if (item->move->type != PLAN_MIGRATE || plan_item_live(item))
+    bool needs_source = item->move->type == PLAN_MIGRATE || plan_move_stops(item->move);
+    if (!needs_source || plan_item_live(item))
         return false;
     return view_vm(a->view, item->move->uuid, &host) != NULL &&
            !text_is(host->name, item->move->from);
@@ -297,19 +317,28 @@ static bool is_any_host_saturated(const struct arbiter *a)
     return false;
 }
 
-bool scopes_plan_awaits_shutdown(const struct plan *p)
+bool scopes_plan_awaits_shutdown(const struct arbiter *a, const struct plan *p)
 {
     /* The admission itself checks whether an emergency is over. */
-    return p->state == SKEIN__PLAN_STATE__PLAN_APPROVED && p->body->vm_power &&
-           !p->body->emergency && has_action(p->body, PLAN_SHUTDOWN);
+    return p->body->vm_power && !p->body->emergency && has_coming_shutdown(p, a->s->now.wall);
 }
 
-/* A time window or a notice period can delay a shutdown for hours. The policy stops no further VM
- * meanwhile, because it may want to see the effect first, but it may start others. */
+/* While a shutdown is delayed, the policy stops no further VM, because it may want to see the
+ * effect first. It may start others. */
 static bool is_delayed_shutdown(const struct arbiter *a, const struct plan *p)
 {
-    return scopes_plan_awaits_shutdown(p) &&
-           !is_within(a->s->now.wall, p->changed_at, SLOW_PLAN_MS);
+    return scopes_plan_awaits_shutdown(a, p) && is_slow_power_plan(p, a->s->now.wall);
+}
+
+/* The policy's next plan then has only the starts, which need not wait for the open plan. */
+static void keep_vms_running(const struct plan *p, struct fleet_model *fleet)
+{
+    json_t *uuids = json_array();
+    FOR_EACH_FLEET_VM (vm, fleet)
+        if (vm->state == VM_RUNNING &&
+            power_policies_allow(model_tag(&vm->tags, TAG_POWER_POLICY), p->body->policy))
+            json_array_append_new(uuids, json_string(vm->uuid));
+    claims_keep_vms(fleet, p, uuids);
 }
 
 static bool leaves_other_work(const struct arbiter *a, const struct plan *p)
@@ -327,7 +356,7 @@ const struct plan *scopes_find_plan_occupying_policy(const struct arbiter *a, co
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, a->state)
         if (occupies_scope_of(a, p, policy) && !leaves_other_work(a, p) &&
-            !scopes_plan_awaits_shutdown(p))
+            !scopes_plan_awaits_shutdown(a, p))
             return p;
     return NULL;
 }
@@ -369,12 +398,15 @@ void scopes_mark_fleet(const struct arbiter *a, const char *policy, unsigned pri
     FOR_EACH_PLAN (p, a->state) {
         if (!is_approved_plan_of(p, policy))
             continue;
+        bool goes_first = arbiter_get_priority(a, p->body) <= priority;
+        if (goes_first && is_delayed_shutdown(a, p))
+            keep_vms_running(p, fleet);
         /* Whatever its priority, the next plan must not ask the same guests again. */
         if (lingers(a, p) || is_delayed_shutdown(a, p)) {
             keep_remaining_vms(a, p, fleet);
             continue;
         }
-        if (arbiter_get_priority(a, p->body) > priority)
+        if (!goes_first)
             continue;
         /* An evacuation that waits for an unreachable host is planned again with other hosts. */
         bool is_replaceable = p->body->emergency && claims_plan_awaits_hosts(a, p);

@@ -15,9 +15,9 @@ const struct plan *scopes_find_approved_plan(const struct state *state, const ch
 
 /* Returns the policy's newest plan that is not approved yet, or NULL. */
 const struct plan *scopes_find_waiting_plan(const struct state *state, const char *policy);
-/* Returns true if the plan is approved, has not started, and shuts VMs down for its policy. Such a
- * plan may wait for long, so its policy is still evaluated, and can withdraw it. */
-bool scopes_plan_awaits_shutdown(const struct plan *p);
+/* Returns true if the plan has yet to shut VMs down for its policy. Such a plan may wait for long,
+ * so its policy is still evaluated, and can withdraw the shutdowns. */
+bool scopes_plan_awaits_shutdown(const struct arbiter *a, const struct plan *p);
 /* Returns an approved plan that leaves the policy nothing else to propose, or NULL. */
 const struct plan *scopes_find_plan_occupying_policy(const struct arbiter *a, const char *policy);
 /* Returns an approved plan that occupies the scope of this proposal, or NULL. */

@@ -54,7 +54,6 @@ struct run {
     struct err invalid;   /* why validation holds the action back; ERR_OK: it does not */
     const char *limit;    /* the limit on concurrent migrations that it waits for, or NULL */
     bool is_ready;        /* at its last examination, it waited only for hooks or validation */
-    bool was_paused;      /* this leader has seen the action wait in a paused plan */
     msec invalid_since;   /* mono; 0: not refused */
     msec next_validation; /* mono */
     struct err start_verdict;  /* for driver_start_check() */

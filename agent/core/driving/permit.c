@@ -466,24 +466,21 @@ static int check_earlier_steps(const struct drive *v, struct err *err)
     return err_set(err, ERR_CONFLICT, "VM %s stayed on %s", earlier->move->vm, earlier->move->from);
 }
 
-/* A policy cannot withdraw a shutdown while the VM is off, so its decision may be days old. */
 static int check_shutdown_is_current(const struct drive *v, struct err *err)
 {
     const struct plan_move *m = v->i->move;
     if (!plan_move_stops(m) || !plan_move_is_policy_power(v->p->body, m))
         return 0;
-    /* Nor can it withdraw a plan that has begun, so such a plan does not wait for its host. */
+    /* The policy stops no other VM while this shutdown waits, so it does not wait for its host. */
     bool has_waited = !is_within(v->s->now.wall, v->p->changed_at, SHUTDOWN_HOST_WAIT_MS);
     if (has_waited && !v->p->body->emergency && !facts_hypervisor_works(v, m->from) &&
         term_knows_fleet(v->driver->term, v->s, v->view))
         return err_set(err, ERR_CONFLICT, "%s does not respond, so the policy decides again",
                        m->from);
-    if (v->run->was_paused && !v->p->body->emergency &&
-        v->p->state == SKEIN__PLAN_STATE__PLAN_ONGOING)
-        return err_set(err, ERR_CONFLICT, "the plan was paused, so the policy decides again");
     const Skein__VmRecord *vm = ha_vm(state_ha(v->state), m->uuid);
     if (vm == NULL)
         return 0;
+    /* The permit would replace the desired state that the cluster start needs. */
     Skein__DesiredState desired = desired_of(vm);
     if (desired.source != DECIDED_BY(CLUSTER) || (msec)desired.changed_ms <= v->p->made_at)
         return 0;
@@ -510,7 +507,6 @@ void driver_drive_pending(const struct drive *v)
     struct err err;
     v->run->limit = NULL;
     v->run->is_ready = false;
-    v->run->was_paused |= v->p->state == SKEIN__PLAN_STATE__PLAN_PAUSED;
     if (driver_action_busy(v) || facts_cancel_if_host_is_gone(v))
         return;
     if (check_earlier_steps(v, &err) < 0 || check_relief_can_wait(v, &err) < 0 ||

@@ -22,12 +22,14 @@
 #include "agent/core/storage/shared_files.h"
 #include "planner/core/model/blocker.h"
 #include "planner/core/model/fitness.h"
+#include "proto/json_read.h"
 #include "proto/plan_classes.h"
 #include "proto/refusals.h"
 
 #define TAGS_WAIT_MS 30000  /* the leader repeats a lost transfer of the settings after 15 s */
 #define RETRY_MS 1000       /* between two validations of an action that must wait */
 #define NEXT_ACTION_MS 5000 /* from the end of one step to the validation of the next */
+#define DECISION_MS 35000   /* outlasts the default time between two evaluations of a policy */
 
 /* ---- before a permit ---- */
 
@@ -344,6 +346,55 @@ static bool awaits_cluster_start(const struct drive *v)
     return vm != NULL && state_vm_starts_with_cluster(v->state, vm);
 }
 
+static bool is_policy_shutdown(const struct drive *v)
+{
+    /* The admission checks whether an emergency is over. */
+    return v->i->move->type == PLAN_SHUTDOWN && !v->p->body->emergency &&
+           plan_move_is_policy_power(v->p->body, v->i->move);
+}
+
+static void drop_unwanted_shutdown(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    const Skein__VmDetail *vm;
+    if (facts_find_vm(v->view, v->s, m, &vm) == TRI_YES &&
+        vm->state == SKEIN__VM_STATE__VM_STOPPED) {
+        driver_found(v, SKEIN__ACTION_STATE__ACTION_SKIPPED, ERR_OK, "the VM is already off", "");
+        return;
+    }
+    _cleanup_(freep) char *why =
+        xasprintf("policy %s no longer asks for the shutdown of %s", v->p->body->policy, m->vm);
+    driver_found_cause(v, SKEIN__ACTION_STATE__ACTION_CANCELLED, ERR_CONFLICT,
+                       CAUSE_NO_LONGER_VALID, why, "");
+}
+
+/* Whatever has delayed the plan, only a recent decision of its policy stops a VM. */
+static bool is_shutdown_still_wanted(const struct drive *v)
+{
+    const char *policy = v->p->body->policy;
+    const struct evaluator *e = planning_find_evaluator(v->driver->planning, policy, false);
+    bool has_answered =
+        e != NULL && e->answered_at != 0 && v->s->now.mono - e->answered_at < DECISION_MS;
+    if (has_answered && !json_list_contains(e->stops, v->i->move->uuid)) {
+        drop_unwanted_shutdown(v);
+        return false;
+    }
+    if (has_answered || is_within(v->s->now.wall, v->p->made_at, DECISION_MS)) {
+        v->run->invalid_since = 0;
+        return true;
+    }
+    if (v->s->now.mono < v->run->next_validation || driver_action_busy(v) ||
+        !term_knows_fleet(v->driver->term, v->s, v->view))
+        return false;
+    /* A policy that keeps failing costs the shutdown, but a slow evaluation does not. */
+    bool is_evaluating = e != NULL && e->q.token != 0;
+    if (!is_evaluating)
+        planning_evaluate_policy_now(v->driver->planning, policy);
+    _cleanup_(freep) char *why =
+        xasprintf("policy %s has not confirmed the shutdown of %s", policy, v->i->move->vm);
+    return hold_back(v, is_evaluating && e->q.failures == 0 ? RECHECK_WAIT : RECHECK_REFUSED, why);
+}
+
 bool driver_validate(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
@@ -376,6 +427,8 @@ bool driver_validate(const struct drive *v)
     if (wakes_hot_destination(v) && !hot_air_allows_wake(v))
         return false;
     if (verdicts_is_fallback(v->p->body, m) && !is_fallback_still_needed(v))
+        return false;
+    if (is_policy_shutdown(v) && !is_shutdown_still_wanted(v))
         return false;
     /* Waiting would not help, and a policy can plan again at once. */
     if (!plan_item_live(v->i) && !driver_action_busy(v) && check_approved_files(m, vm, &why) < 0) {

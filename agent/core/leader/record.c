@@ -170,6 +170,14 @@ static void audit_refused(struct step *s, const struct state_change *c)
         effect_trace(s, "duty: entry %llu refused: %s", (unsigned long long)c->index, c->err.msg);
 }
 
+/* Approval rules divide an evacuation into plans, of which only one can wait for approval. */
+static bool may_release_next_part(const struct state *state, const struct plan *p)
+{
+    const struct gate_rules *rules = state_gates(state);
+    return p->body->emergency && p->state == SKEIN__PLAN_STATE__PLAN_APPROVED && rules != NULL &&
+           rules->n > 0;
+}
+
 void leader_applied(struct leader *d, struct step *s, const struct state *state,
                     const struct state_change *change)
 {
@@ -181,6 +189,8 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
         change->policy == LIBRARY_SWITCH)
         d->driver->constraints_version++;
     const struct plan *p = change->plan[0] != '\0' ? state_plan(state, change->plan) : NULL;
+    if (p != NULL && may_release_next_part(state, p))
+        planning_evaluate_policy_now(d->planning, p->body->policy);
     switch (change->kind) {
     case STATE_PLAN_NEW:
     case STATE_PLAN_CHANGED:

@@ -17,9 +17,12 @@
 
 #define EMERGENCY_CONTINUES_MS ((msec)5 * 60000)
 
-static msec cooldown_time(const struct needs *needs, const char *policy)
+/* One VM's cooldown would delay all starts of the plan, and a failed start has its own back-off. */
+static msec cooldown_time(const struct needs *needs, const struct plan_body *body)
 {
-    return planning_is_drain_policy(needs->planning, policy) ? 0 : LEADER_COOLDOWN_MS;
+    if (body->vm_power && !body->emergency)
+        return 0;
+    return planning_is_drain_policy(needs->planning, body->policy) ? 0 : LEADER_COOLDOWN_MS;
 }
 
 static bool has_migrated_since(const struct state *state, const struct plan_item *item)
@@ -63,11 +66,10 @@ static bool moved_lately(const struct needs *needs, const struct step *s, const 
             if (is_first && plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_CANCELLED)
                 continue; /* the VM has not moved, and still has to leave */
             if (item->permit == NULL || item->report == NULL ||
-                !term_is_recent(s, (msec)item->report->ended_at_ms,
-                                cooldown_time(needs, body->policy)))
+                !term_is_recent(s, (msec)item->report->ended_at_ms, cooldown_time(needs, body)))
                 continue;
             /* Without a cooldown, only a plan from an older snapshot has to wait. */
-            if (cooldown_time(needs, body->policy) == 0 && has_arrived(view, item) &&
+            if (cooldown_time(needs, body) == 0 && has_arrived(view, item) &&
                 starts_at_destination(body, item->move))
                 continue;
             if (is_first && has_migrated_since(state, item))
@@ -242,7 +244,7 @@ static void hear_policy_plan(struct needs *needs, struct step *s, const struct v
     if (text != NULL) {
         e->disagreed = 0; /* the waiting plan is judged separately */
     } else if (moved_lately(needs, s, view, state, body, &moved)) {
-        msec cooldown = MAX(cooldown_time(needs, body->policy), (msec)LEADER_SEEN_MS);
+        msec cooldown = MAX(cooldown_time(needs, body), (msec)LEADER_SEEN_MS);
         text = xasprintf("%s %s less than %d s ago", moved->vm, describe_past(moved->type),
                          (int)(cooldown / 1000));
     } else if (waiting != NULL && plan_body_same_moves(waiting->body, body)) {
@@ -446,10 +448,9 @@ static void track_guard_errors(struct needs *needs, const struct step *s, struct
 static const struct plan_move *find_unwanted_shutdown(const struct evaluator *e,
                                                       const struct view *view, const struct plan *p)
 {
-    _cleanup_json_ json_t *health = json_loads(or_empty(e->q.health), 0, NULL);
     for (const struct plan_move *m = p->body->moves; m < p->body->moves + p->body->n_moves; m++) {
         const struct view_host *host;
-        if (m->type != PLAN_SHUTDOWN || json_list_contains(json_at(health, "stops"), m->uuid))
+        if (m->type != PLAN_SHUTDOWN || json_list_contains(e->stops, m->uuid))
             continue;
         const Skein__VmDetail *vm = view_vm(view, m->uuid, &host);
         if (vm != NULL && vm->state == SKEIN__VM_STATE__VM_RUNNING)
@@ -463,8 +464,12 @@ static void withdraw_unwanted_shutdowns(struct needs *needs, struct step *s,
                                         const struct view *view, const struct state *state,
                                         const struct evaluator *e)
 {
+    const struct arbiter a = planning_get_arbiter(needs->planning, s, view, state);
     FOR_EACH_PLAN (p, state) {
-        if (!text_is(p->body->policy, e->policy) || !scopes_plan_awaits_shutdown(p))
+        /* In a plan that has begun, the validation cancels each such shutdown when it is due. */
+        if (p->state != SKEIN__PLAN_STATE__PLAN_APPROVED)
+            continue;
+        if (!text_is(p->body->policy, e->policy) || !scopes_plan_awaits_shutdown(&a, p))
             continue;
         const struct plan_move *m = find_unwanted_shutdown(e, view, p);
         if (m == NULL)
@@ -490,6 +495,9 @@ static void hear_policy(struct needs *needs, struct step *s, const struct view *
         struct needs_pass pass = {.needs = needs, .s = s, .view = view, .state = state};
         _cleanup_json_ json_t *health = json_loads(or_empty(e->q.health), 0, NULL);
         needs_release_for_policy(&pass, e->policy, json_at(health, "releases"));
+        json_decref(e->stops);
+        e->stops = json_incref(json_object_get(health, "stops"));
+        e->answered_at = MAX(s->now.mono, (msec)1);
         withdraw_unwanted_shutdowns(needs, s, view, state, e);
     }
     if (e == planning_get_drain_policy_evaluator(needs->planning)) {

@@ -23,7 +23,7 @@ void needs_evaluators_reset(struct needs *needs, struct step *s)
         e->disagreed = 0;
         e->wanted = 0;
         e->blocked = false;
-        e->blocked_since = 0;
+        e->blocked_since = e->answered_at = 0;
         e->digest[0] = e->broken[0] = e->heard[0] = '\0';
         e->proven = false;
         free(TAKE_PTR(e->memory)); /* another leader may have stored a newer one */

@@ -74,6 +74,8 @@ struct evaluator {
     json_t *moves;             /* ... and the answer: [{"vm", "uuid", "from", "to", "reason"}], or
                                 * NULL; owned */
     msec cooldown;             /* the cooldown that this policy version declares */
+    json_t *stops;             /* owned, or NULL: the UUIDs that its last answer asks to stop ... */
+    msec answered_at;          /* ... mono; 0: it has not answered this leader */
     char *memory;              /* see policy_memory.h; owned; NULL until this version answers */
     bool is_memory_stored;     /* the voters have `memory` */
     struct hooks_trial hooks_trial;
@@ -167,6 +169,7 @@ struct evaluator *planning_find_evaluator(const struct planning *planning, const
 void planning_evaluators_new(struct planning *planning);
 void planning_evaluators_free(struct planning *planning);
 void planning_evaluate_now(struct planning *planning); /* policies are asked at the next tick */
+void planning_evaluate_policy_now(struct planning *planning, const char *policy);
 /* Follows what the voters hold, and has it hold what stands in the configuration's files. */
 void planning_update_policies(struct planning *planning, struct step *s, const struct state *state);
 /* The text to run now and its digest; NULL: there is none. */

@@ -21,6 +21,7 @@ static void evaluator_done(struct evaluator *e)
     question_done(&e->q);
     free(e->policy);
     json_decref(e->moves);
+    json_decref(e->stops);
     free(e->memory);
     json_decref(e->shadow.recorded);
 }
@@ -76,6 +77,13 @@ void planning_evaluate_now(struct planning *planning)
 {
     for (size_t i = 0; i < planning->n_evaluators; i++)
         planning->evaluators[i].q.next = 0;
+}
+
+void planning_evaluate_policy_now(struct planning *planning, const char *policy)
+{
+    struct evaluator *e = planning_find_evaluator(planning, policy, false);
+    if (e != NULL)
+        e->q.next = 0;
 }
 
 static bool proposes(const Skein__PolicyRecord *r)

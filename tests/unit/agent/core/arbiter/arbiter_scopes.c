@@ -133,7 +133,22 @@ static void a_stuck_shutdown_holds_only_its_own_vm(void **state _unused_)
     assert_int_equal(shutdown->state, S(PAUSED));
 }
 
-static void a_resumed_plan_stops_no_vm_for_its_policy(void **state _unused_)
+static void a_waiting_shutdown_does_not_hold_a_vm_that_has_moved(void **state _unused_)
+{
+    WITH_WORLD(3);
+    order(&w, "drain", "hv1");
+    const struct plan *shutdown = add_approved_plan(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN,
+                                                    &(struct test_move){0, 0, "hv1", "hv1"}, 1);
+    start_plan(&w, shutdown);
+    command_plan(&w, "pause", shutdown);
+    add_approved_plan(&w, "alpha", WORK_SAFETY, &(struct test_move){0, 0, "hv1", "hv2"}, 1);
+    RUN_UNTIL(&w, MINUTE, w.vm_at[0] == 1);
+    world_run(&w, 10000);
+    order(&w, "drain", "hv2");
+    assert_int_equal(count_proposed(&w, ADMIN_DRAIN_POLICY, WORK_DRAIN), 6);
+}
+
+static void a_policy_that_does_not_answer_stops_no_vm(void **state _unused_)
 {
     WITH_WORLD(3);
     struct plan *p =
@@ -144,9 +159,9 @@ static void a_resumed_plan_stops_no_vm_for_its_policy(void **state _unused_)
     world_run(&w, MINUTE);
     assert_int_equal(plan_item_state(&p->items[0]), A(PENDING));
     command_plan(&w, "resume", p);
-    world_run(&w, 5000);
+    world_run(&w, 20000);
     assert_int_equal(plan_item_state(&p->items[0]), A(CANCELLED));
-    assert_non_null(strstr(p->items[0].report->message, "the plan was paused"));
+    assert_non_null(strstr(p->items[0].report->message, "has not confirmed the shutdown"));
 }
 
 static void start_rolling_update(struct world *w)
@@ -344,7 +359,8 @@ int main(void)
         cmocka_unit_test(a_drain_or_an_evacuation_holds_only_its_own_vms),
         cmocka_unit_test(the_parts_of_a_large_drain_run_in_turn),
         cmocka_unit_test(a_stuck_shutdown_holds_only_its_own_vm),
-        cmocka_unit_test(a_resumed_plan_stops_no_vm_for_its_policy),
+        cmocka_unit_test(a_waiting_shutdown_does_not_hold_a_vm_that_has_moved),
+        cmocka_unit_test(a_policy_that_does_not_answer_stops_no_vm),
         cmocka_unit_test(a_waiting_drain_does_not_stall_a_rolling_update),
         cmocka_unit_test(a_rolling_update_that_needs_approvers_shares_its_plan),
         cmocka_unit_test(a_rolling_update_does_not_wait_for_the_plan_of_another_policy),
