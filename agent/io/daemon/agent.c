@@ -545,6 +545,7 @@ int agent_run(const struct config *config, struct err *err)
     if (rc >= 0) {
         log_info("%s of cluster %s is ready", config->host, config->cluster);
         sd_notify_tell("READY=1");
+        hostd_protect_main_loop();
         uv_run(&a.loop, UV_RUN_DEFAULT);
     }
     agent_done(&a);

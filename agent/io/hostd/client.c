@@ -1,6 +1,7 @@
 #include "agent/io/hostd/client.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <sys/resource.h>
@@ -17,6 +18,9 @@
 
 #define CONNECT_MS 15000 /* connect timeout; systemd restarts skein-hostd much sooner */
 #define CONNECT_AGAIN_US 20000
+/* How long the main loop waits in all, once skein-hostd has stopped responding. */
+#define PERIODIC_WAIT_MS 300 /* well below the voters' election timeout */
+#define RARE_WAIT_MS 2000    /* for a call that should not fail on a host that is merely busy */
 
 static struct {
     int fd; /* the long-lived connection to skein-hostd; -1 if skein-hostd is not used */
@@ -25,6 +29,13 @@ static struct {
     hypervisor_changed changed;
     void *changed_arg;
 } session = {.fd = -1, .lock = PTHREAD_MUTEX_INITIALIZER};
+
+/* Only the thread of the main loop sets these. */
+static _Thread_local struct {
+    bool is_protected;
+    int overdue; /* the connection of a query that has no reply yet, or -1 */
+    msec asked_at;
+} loop = {.overdue = -1};
 
 /* ---- calls ---- */
 
@@ -47,21 +58,81 @@ static int dial(void)
     return fd;
 }
 
-/* Sends the message of one operation, and returns the reply. ret_file may be NULL. */
-static Skein__Hostd__Reply *call(ProtobufCMessage *arguments, int *ret_file)
+/* Sends the message of one operation, and returns its connection. */
+static int send_request(ProtobufCMessage *arguments)
 {
     const Skein__Hostd__Request request = hostd_request_wrap(arguments);
-    _cleanup_(closep) int fd = dial();
+    int fd = dial();
     if (fd < 0 || !hostd_send(fd, &request.base, -1))
         exit_without_hostd();
+    return fd;
+}
+
+static Skein__Hostd__Reply *await_reply(int fd, int *ret_file)
+{
     Skein__Hostd__Reply *reply = hostd_await_reply(fd, ret_file);
     if (reply == NULL)
         exit_without_hostd();
     return reply;
 }
 
+/* Waits as long as the operation takes. */
+static Skein__Hostd__Reply *call(ProtobufCMessage *arguments, int *ret_file)
+{
+    _cleanup_(closep) int fd = send_request(arguments);
+    return await_reply(fd, ret_file);
+}
+
+static bool has_reply_within(msec limit)
+{
+    struct pollfd watched = {.fd = loop.overdue, .events = POLLIN};
+    int rc;
+    do
+        rc = poll(&watched, 1, (int)MAX(loop.asked_at + limit - clock_mono(), (msec)0));
+    while (rc < 0 && errno == EINTR);
+    return rc > 0;
+}
+
+/* For an operation that changes nothing. On the main loop, returns NULL if its reply, or that to an
+ * earlier query, takes longer than the limit. ret_file may be NULL. */
+static Skein__Hostd__Reply *query(ProtobufCMessage *arguments, msec limit, int *ret_file)
+{
+    if (!loop.is_protected)
+        return call(arguments, ret_file);
+    if (loop.overdue >= 0 && !has_reply_within(limit))
+        return NULL;
+    closep(&loop.overdue);
+    loop.overdue = send_request(arguments);
+    loop.asked_at = clock_mono();
+    if (!has_reply_within(limit))
+        return NULL;
+    _cleanup_(closep) int fd = loop.overdue;
+    loop.overdue = -1;
+    return await_reply(fd, ret_file);
+}
+
+/* A change cannot be abandoned, so the main loop sends one only after a reply to a query. */
+static int check_response(struct err *err)
+{
+    Skein__Hostd__GetHungMount request = SKEIN__HOSTD__GET_HUNG_MOUNT__INIT;
+    if (!loop.is_protected)
+        return 0;
+    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply =
+        query(&request.base, RARE_WAIT_MS, NULL);
+    if (reply == NULL)
+        return err_set(err, ERR_UNAVAILABLE, "skein-hostd does not respond");
+    return 0;
+}
+
+void hostd_protect_main_loop(void)
+{
+    loop.is_protected = true;
+}
+
 static int call_for_status(ProtobufCMessage *arguments, struct err *err)
 {
+    if (check_response(err) < 0)
+        return -(int)err->code;
     _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply = call(arguments, NULL);
     return hostd_decode_error(reply->error, err);
 }
@@ -77,7 +148,11 @@ static int open_file(const char *path, int flags _unused_)
     Skein__Hostd__OpenFile request = SKEIN__HOSTD__OPEN_FILE__INIT;
     int file = -1;
     request.path = (char *)path;
-    Skein__Hostd__Reply *reply = call(&request.base, &file);
+    Skein__Hostd__Reply *reply = query(&request.base, RARE_WAIT_MS, &file);
+    if (reply == NULL) {
+        errno = ETIMEDOUT;
+        return -1;
+    }
     int error = reply->error == NULL ? reply->open_errno : EACCES;
     hostd_reply_free(reply);
     errno = error;
@@ -207,7 +282,9 @@ int hostd_save_root_cas_and_roster(const struct trust_roots *roots, struct err *
     request.people = borrow_text(roots->people);
     request.crl = borrow_text(roots->crl);
     request.roster = borrow_text(roots->roster);
-    return call_for_status(&request.base, err);
+    /* Nothing would repeat a revocation that has failed here, so even the main loop waits. */
+    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply = call(&request.base, NULL);
+    return hostd_decode_error(reply->error, err);
 }
 
 int hostd_apply_crls(struct revoked *ret, unsigned *ret_ended, struct err *err)
@@ -251,15 +328,16 @@ int hostd_sign_certs(const struct issuer_order *order, json_t **ret, struct err 
 
 struct hostd_certificates hostd_get_certificate_status(void)
 {
+    static _Thread_local struct hostd_certificates last;
     Skein__Hostd__CheckCertificates request = SKEIN__HOSTD__CHECK_CERTIFICATES__INIT;
-    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply = call(&request.base, NULL);
-    struct hostd_certificates found = {0};
-    if (reply->certificates != NULL) {
-        snprintf(found.ending, sizeof found.ending, "%s", reply->certificates->ending);
-        found.ends_at = reply->certificates->ends_at;
-        found.superseded = reply->certificates->superseded;
+    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply =
+        query(&request.base, RARE_WAIT_MS, NULL);
+    if (reply != NULL && reply->certificates != NULL) {
+        snprintf(last.ending, sizeof last.ending, "%s", reply->certificates->ending);
+        last.ends_at = reply->certificates->ends_at;
+        last.superseded = reply->certificates->superseded;
     }
-    return found;
+    return last;
 }
 
 int hostd_write_cluster_membership_file(struct err *err)
@@ -319,8 +397,9 @@ bool hostd_get_hung_mount(size_t index, char *ret, size_t size)
 {
     Skein__Hostd__GetHungMount request = SKEIN__HOSTD__GET_HUNG_MOUNT__INIT;
     request.index = (uint32_t)index;
-    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply = call(&request.base, NULL);
-    if (reply->hung_mount == NULL)
+    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply =
+        query(&request.base, PERIODIC_WAIT_MS, NULL);
+    if (reply == NULL || reply->hung_mount == NULL)
         return false;
     snprintf(ret, size, "%s", reply->hung_mount);
     return true;
@@ -329,14 +408,22 @@ bool hostd_get_hung_mount(size_t index, char *ret, size_t size)
 json_t *hostd_take_start_gate_events(void)
 {
     Skein__Hostd__TakeGateEvents request = SKEIN__HOSTD__TAKE_GATE_EVENTS__INIT;
+    if (check_response(&(struct err){0}) < 0)
+        return NULL;
     _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply = call(&request.base, NULL);
     return reply->json != NULL ? json_loads(reply->json, 0, NULL) : NULL;
 }
 
 Skein__HostChecks *hostd_list_unapplied_vm_xml_edits(void)
 {
+    static Skein__HostChecks *last;
     Skein__Hostd__ListEdits request = SKEIN__HOSTD__LIST_EDITS__INIT;
-    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply = call(&request.base, NULL);
-    REQUIRE(reply->checks != NULL);
-    return TAKE_PTR(reply->checks);
+    _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply =
+        query(&request.base, PERIODIC_WAIT_MS, NULL);
+    if (reply != NULL) {
+        REQUIRE(reply->checks != NULL);
+        skein__host_checks__free_unpacked(last, NULL);
+        last = TAKE_PTR(reply->checks);
+    }
+    return last != NULL ? CODEC_COPY(last) : codec_new_message(&skein__host_checks__descriptor);
 }

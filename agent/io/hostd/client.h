@@ -18,6 +18,10 @@
 /* Connects to skein-hostd, waiting for it to start. Call this before creating any thread. From then
  * on, file_open() asks skein-hostd to open the files that the agent cannot open itself. */
 int hostd_connect(struct err *err);
+/* From now on, this thread does not wait for a skein-hostd that has stopped responding. A query
+ * then returns its last answer, and a change fails with ERR_UNAVAILABLE before it is sent.
+ * Only hostd_save_root_cas_and_roster() still waits. */
+void hostd_protect_main_loop(void);
 bool hostd_is_connected(void);
 const char *hostd_get_migration_ports(void);
 

@@ -25,6 +25,17 @@ listeners() { lab exec hv1 ss -Hlntup; }
 check "only the agent listens on the network" eval 'listeners | has skein-agent && ! listeners | has skein-hostd'
 check "the doctor reads root's files" eval '{ skein_on hv1 doctor -o json || :; } | jq -e "debug | all(.findings[]; .code | test(\"CERT|TRUST|TLS\") | not)"'
 
+# Within these seconds, the agent observes its host and reports its checks, and both ask skein-hostd.
+keeps_answering() {
+    for _ in 1 2 3 4 5; do
+        sleep 1
+        lab exec hv1 curl -fsS -m 4 -o /dev/null --unix-socket /run/skein/agent.sock http://agent/v1/hosts || return
+    done
+}
+lab exec hv1 sh -c 'kill -STOP $(cat /run/hostd.pid)'
+check "the agent answers while skein-hostd hangs" keeps_answering
+lab exec hv1 sh -c 'kill -CONT $(cat /run/hostd.pid)'
+
 FILES=$(mktemp -d /tmp/skein-impostor-XXXXXX)
 at_exit rm -rf "$FILES"
 chmod 755 "$FILES"

@@ -45,7 +45,9 @@ void agent_write_cluster_membership_file(struct agent *a)
     int rc = hostd_is_connected()
                  ? hostd_write_cluster_membership_file(&err)
                  : file_write(path, uuid, strlen(uuid), FILE_PUBLIC_MODE, FILE_ANY_GROUP, &err);
-    if (rc < 0)
+    if (rc == -ERR_UNAVAILABLE) /* skein-hostd does not respond; try again with the next backup */
+        a->backups.is_marked = false;
+    else if (rc < 0)
         log_err(&err, "this host cannot detect a future loss of the cluster state");
 }
 

@@ -136,7 +136,7 @@ static void store_copy_of_hostd(struct agent *a, const Skein__Settings *changes)
         rc = hostd_send_settings(settings_message(s->held), &err);
     if (rc < 0 && rc != -ERR_STALE && s->unsaved_by_hostd.code == ERR_OK)
         log_err(&err, "skein-hostd has not accepted all cluster settings");
-    s->unsaved_by_hostd = rc == -ERR_IO ? err : (struct err){0};
+    s->unsaved_by_hostd = rc == -ERR_IO || rc == -ERR_UNAVAILABLE ? err : (struct err){0};
 }
 
 void agent_settings_store_again(struct agent *a)

@@ -16,6 +16,7 @@
 #include "agent/io/consensus/voter_groups.h"
 #include "agent/io/daemon/agent_priv.h"
 #include "agent/io/daemon/archive/agent_archive.h"
+#include "agent/io/daemon/host/agent_start_gate.h"
 #include "agent/io/host/unapplied_edits.h"
 #include "agent/io/http/http.h"
 #include "agent/io/integrations/notifier.h"
@@ -311,6 +312,7 @@ static void on_timer(uv_timer_t *timer)
         return;
     msec wall = clock_wall();
     agent_settings_store_again(a);
+    gate_socket_take_files_again(a->gate_socket);
     report(a);
     /* A host that has just been revoked is listed as offline, and then forgotten. */
     msec since_change = clock_since_power() - a->checks->changed_at;

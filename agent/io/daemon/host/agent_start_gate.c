@@ -30,6 +30,7 @@ struct gate_socket {
     struct agent *agent;
     struct gate_caller *callers;
     uint64_t asked;
+    bool has_hook_files; /* skein-hostd did not respond when the hook announced them */
 };
 
 static void hang_up(struct gate_caller *c)
@@ -42,11 +43,13 @@ static void hang_up(struct gate_caller *c)
 }
 
 /* Reads the files that libvirt's hook has left, to audit overrides and handle deferred starts. */
-static void take_hook_files(struct agent *a)
+static void take_hook_files(struct gate_socket *g)
 {
+    struct agent *a = g->agent;
     _cleanup_json_ json_t *files = hostd_is_connected()
                                        ? hostd_take_start_gate_events()
                                        : start_gate_take_events(a->config->host_dir);
+    g->has_hook_files = files == NULL;
     JSON_EACH (fields, json_object_get(files, "overrides"))
         agent_record(a, "ha.gate_overridden", "O", fields);
     JSON_EACH (uuid, json_object_get(files, "deferred")) {
@@ -55,6 +58,12 @@ static void take_hook_files(struct agent *a)
         call.path = (char *)json_string_value(uuid);
         agent_step(a, &(struct event){.kind = EVENT_API, .token = START_GATE_TOKEN, .call = &call});
     }
+}
+
+void gate_socket_take_files_again(struct gate_socket *g)
+{
+    if (g != NULL && g->has_hook_files)
+        take_hook_files(g);
 }
 
 /* Any line that is not a question says that the hook has left files for the agent. */
@@ -66,7 +75,7 @@ static void line_received(struct gate_caller *c)
     int keys_at = 0;
     if (sscanf(c->line, "%15s %15s %36s%n", kind, listed, uuid, &keys_at) != 3 ||
         !uuid_is_valid(uuid)) {
-        take_hook_files(g->agent);
+        take_hook_files(g);
         hang_up(c);
         return;
     }
@@ -135,7 +144,7 @@ struct gate_socket *gate_socket_open(struct agent *a)
                                                                      : UV_ENAMETOOLONG;
     if (rc == 0)
         rc = uv_listen((uv_stream_t *)&g->pipe, BACKLOG, connected);
-    take_hook_files(a);
+    take_hook_files(g);
     if (rc == 0)
         return g;
     log_warn("the start gate cannot listen on %s: %s", path, uv_strerror(rc));

@@ -12,7 +12,8 @@ struct gate_socket;
 
 /* Logs the cause and returns NULL if it cannot listen. The hook then refuses protected VMs. */
 struct gate_socket *gate_socket_open(struct agent *a);
-void gate_socket_close(struct gate_socket *g); /* NULL is fine */
+void gate_socket_close(struct gate_socket *g);            /* NULL is fine */
+void gate_socket_take_files_again(struct gate_socket *g); /* likewise */
 /* True if the core's answer was for the hook. g may be NULL. */
 bool gate_socket_answered(struct gate_socket *g, uint64_t token, const void *text, size_t len);
 
