@@ -1,5 +1,6 @@
 /* node.c - the modules and what flows between them: events in, effects out. */
 #include "agent/core/node_priv.h"
+#include "agent/core/state/batch.h"
 
 #include "agent/core/api/metrics.h"
 #include "agent/core/base/task.h"
@@ -265,11 +266,34 @@ static void tick(struct node *node, struct step *s)
     effect_refusals_due(s, &node->refusals);
 }
 
+static void applied(struct node *node, struct step *s, const struct event *event);
+
+/* The state has accepted the batch, so it also accepts each of its commands. */
+static void apply_batch(struct node *node, struct step *s, const struct event *event)
+{
+    _cleanup_(batch_done) struct batch batch = {0};
+    Skein__EnvelopePut put = *event->entry->envelope;
+    Skein__Entry entry = *event->entry;
+    struct event part = *event;
+    REQUIRE(batch_read(put.envelope.data, put.envelope.len, &batch, &(struct err){0}) == 0);
+    put.has_source = false;
+    entry.envelope = &put;
+    part.entry = &entry;
+    for (size_t i = 0; i < batch.n; i++) {
+        put.envelope = batch.envelopes[i];
+        applied(node, s, &part);
+    }
+}
+
 static void applied(struct node *node, struct step *s, const struct event *event)
 {
     struct err err = {0};
-    if (state_apply(node->state, event->entry, event->index, event->term, &err) < 0)
+    if (state_apply(node->state, event->entry, event->index, event->term, &err) < 0) {
         effect_trace(s, "entry %llu refused: %s", (unsigned long long)event->index, err.msg);
+    } else if (batch_is_entry(event->entry)) {
+        apply_batch(node, s, event);
+        return;
+    }
     leader_applied(node->duty, s, node->state, state_last(node->state));
     fence_applied(node->fence, node_fence_context(node, s), state_last(node->state));
     reporter_revision(node->reporter, ha_revision(state_ha(node->state), s->conf->host));

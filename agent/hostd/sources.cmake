@@ -16,6 +16,7 @@ take_sources(skein_hostd_shared skein_tls
     tls/pki/pki_crl.c
     tls/pki/revoked.c
     tls/pki/roots.c
+    tls/signed/batch_tree.c
     tls/signed/envelope.c
     tls/signed/host_signature.c
     tls/signed/passkey.c

@@ -4,6 +4,7 @@
 
 #include "proto/canon.h"
 #include "tls/pki/handles.h"
+#include "tls/signed/batch_tree.h"
 
 #define CERTIFICATE_MAX 16384
 
@@ -66,6 +67,41 @@ int envelope_sign(const json_t *command, const struct identity *identity,
     return 0;
 }
 
+int envelope_sign_batch(const json_t *commands, const struct identity *identity,
+                        const struct cluster *cluster, msec now, msec lifetime,
+                        const uint8_t *nonces, char **ret, struct err *err)
+{
+    _cleanup_json_ json_t *list = json_array(), *digests = json_array(), *root = NULL;
+    _cleanup_(freep) char *signature = NULL;
+    char digest[HASH_HEX_SIZE];
+    size_t len;
+    if (json_array_size(commands) == 0)
+        return err_set(err, ERR_INVALID, "envelope: a batch must have a command");
+    if (check_lifetime(lifetime, err) < 0)
+        return -(int)err->code;
+    JSON_EACH_AT (i, command, commands) {
+        _cleanup_json_ json_t *payload =
+            payload_json(command, cluster, now, lifetime, nonces + i * ENVELOPE_NONCE_SIZE);
+        if (check_command(command, err) < 0 ||
+            canon_digest(ENVELOPE_SCHEMA, payload, digest, err) < 0)
+            return -(int)err->code;
+        json_array_append_new(digests, json_string(digest));
+        json_array_append_new(list,
+                              json_pack("{s:s, s:O, s:s}", "schema", ENVELOPE_SCHEMA, "payload",
+                                        payload, "certificate", identity_certificate(identity)));
+    }
+    _cleanup_json_ json_t *positions = batch_tree_list_positions(digests);
+    if (batch_tree_get_signed_document(json_string_value(json_array_get(digests, 0)),
+                                       json_array_get(positions, 0), &root, err) < 0 ||
+        signature_make(identity, BATCH_SCHEMA, root, &signature, err) < 0)
+        return -(int)err->code;
+    JSON_EACH_AT (i, envelope, list) {
+        json_object_set(envelope, "batch", json_array_get(positions, i));
+        json_object_set_new(envelope, "signature", json_string(signature));
+    }
+    return canon_dump(list, ret, &len, err);
+}
+
 void envelope_done(struct envelope *e)
 {
     json_decref(e->command);
@@ -76,15 +112,17 @@ struct parts {
     json_t *payload;                     /* borrowed from the document */
     const char *certificate, *signature; /* likewise; NULL with a passkey */
     json_t *passkey;                     /* likewise; NULL with a certificate */
+    json_t *batch;                       /* likewise; NULL if the command was signed alone */
 };
 
 static int parse_outer(const json_t *doc, struct parts *ret, struct err *err)
 {
     const char *schema;
     *ret = (struct parts){0};
-    if (json_unpack((json_t *)(uintptr_t)doc, "{s:s, s:o, s?s, s?s, s?o !}", "schema", &schema,
+    if (json_unpack((json_t *)(uintptr_t)doc, "{s:s, s:o, s?s, s?s, s?o, s?o !}", "schema", &schema,
                     "payload", &ret->payload, "certificate", &ret->certificate, "signature",
-                    &ret->signature, "passkey", &ret->passkey) < 0 ||
+                    &ret->signature, "passkey", &ret->passkey, "batch", &ret->batch) < 0 ||
+        (ret->batch != NULL && ret->passkey != NULL) ||
         (ret->certificate == NULL) != (ret->signature == NULL) ||
         (ret->certificate == NULL) == (ret->passkey == NULL))
         return err_set(err, ERR_INVALID,
@@ -168,6 +206,17 @@ static int admit(const struct roster_person *person, struct envelope *e)
     return 0;
 }
 
+static int check_signature(const struct parts *parts, gnutls_x509_crt_t certificate,
+                           const char *digest, struct err *err)
+{
+    _cleanup_json_ json_t *root = NULL;
+    if (parts->batch == NULL)
+        return signature_check(certificate, ENVELOPE_SCHEMA, parts->payload, parts->signature, err);
+    if (batch_tree_get_signed_document(digest, parts->batch, &root, err) < 0)
+        return -(int)err->code;
+    return signature_check(certificate, BATCH_SCHEMA, root, parts->signature, err);
+}
+
 static int check_signer(const struct parts *parts, const struct roster *roster,
                         const struct anchor *people, const struct cluster *cluster, msec now,
                         struct envelope *e, struct err *err)
@@ -189,8 +238,7 @@ static int check_signer(const struct parts *parts, const struct roster *roster,
     if ((rc = chain_read(parts->certificate, &chain, err)) < 0 ||
         (rc = anchor_verify(people, chain.crts, chain.n, cluster->name, USE_PERSON, now, &subject,
                             err)) < 0 ||
-        (rc = signature_check(chain.crts[0], ENVELOPE_SCHEMA, parts->payload, parts->signature,
-                              err)) < 0 ||
+        (rc = check_signature(parts, chain.crts[0], e->digest, err)) < 0 ||
         (rc = roster_admit(roster, &subject, &person, err)) < 0)
         return rc;
     memcpy(e->key, subject.key, sizeof e->key);

@@ -313,6 +313,7 @@ static const struct route {
     {"GET", "/v1/config", BETTER, .get = api_show_config},
     {"POST", "/v1/config/compare", .place = SHELL},
     {"GET", "/v1/commands", BETTER, .get = api_list_commands},
+    {"POST", "/v1/commands", .place = SIGNED_COMMAND},
     {"GET", "/v1/selection", PLANNER, .show = api_show_selection, .reads_fleet = true},
     {"POST", "/v1/commands/check", PLANNER, .post = api_check_command},
     {"GET", "/v1/tags", PLANNER, .show = api_show_tags, .reads_fleet = true},

@@ -15,6 +15,7 @@
 #include "agent/core/planning/sleeping_voter.h"
 #include "agent/core/state/alarms.h"
 #include "agent/core/state/backup.h"
+#include "agent/core/state/batch.h"
 #include "agent/core/state/bulk_commands.h"
 #include "agent/core/state/cluster.h"
 #include "agent/core/state/policy_level.h"
@@ -369,7 +370,10 @@ static int admit(const struct api_context *c, const struct api_request *r, const
         return -(int)err->code;
 
     const struct command_row *row = command_find_definition_by_type(command_type(t), &family);
-    if (strcmp(row->route, route) != 0 || family == FAMILY_SHELL)
+    bool is_part = text_is(route, BATCH_ROUTE); /* batch_read() has checked its type */
+    if (!is_part && batch_refuse_single_part(r->body, r->body_len, err) < 0)
+        return -(int)err->code;
+    if ((!is_part && !text_is(row->route, route)) || family == FAMILY_SHELL)
         return err_set(err, ERR_INVALID, "a signed \"%s\" command cannot be sent to %s", row->type,
                        r->path);
     if (admit_in_family(c, t, family, call, err) < 0)
@@ -377,6 +381,28 @@ static int admit(const struct api_context *c, const struct api_request *r, const
     if (!starts_with(call->plan, r->id))
         return err_set(err, ERR_INVALID, "the signed command is for plan %s, not %s", call->plan,
                        r->id);
+    return 0;
+}
+
+/* Admits each command against the present state. The response is that of the last command. */
+static int admit_batch(const struct api_context *c, const struct api_request *r,
+                       struct trust_command *t, struct call *call, struct err *err)
+{
+    _cleanup_(batch_done) struct batch batch = {0};
+    const struct call blank = *call;
+    if (batch_read(r->body, r->body_len, &batch, err) < 0 ||
+        (api_leads(c) && batch_check_version(c->state, err) < 0))
+        return -(int)err->code;
+    for (size_t i = 0; i < batch.n; i++) {
+        struct api_request part = *r;
+        part.body = batch.envelopes[i].data;
+        part.body_len = batch.envelopes[i].len;
+        trust_command_done(t);
+        json_decref(call->answer);
+        *call = blank;
+        if (admit(c, &part, BATCH_ROUTE, t, call, err) < 0)
+            return -(int)err->code;
+    }
     return 0;
 }
 
@@ -458,14 +484,16 @@ void api_command(struct api *api, struct api_context *c, const struct caller *ca
     call.has_force_query = text_is(force, "1") || text_is(force, "true");
     _cleanup_(attachment_done) struct attachment attachment = {0};
     const struct api_request bare = detach_source(r, &attachment);
-    int rc = admit(c, &bare, route, &command, &call, &err);
+    bool is_batch = text_is(route, BATCH_ROUTE);
+    size_t limit = is_batch ? BATCH_BYTES_MAX : GATE_ENVELOPE_MAX;
+    int rc = is_batch ? admit_batch(c, r, &command, &call, &err)
+                      : admit(c, &bare, route, &command, &call, &err);
     if (call.must_wait) {
         if (api_repeat_soon(api, c, caller, r, &err) < 0)
             api_answer_err(c, caller, &err);
     } else if (rc < 0) {
         audit_refusal(c, caller, r, command.person, &err);
-        api_answer_status(
-            c, caller, r->body_len > GATE_ENVELOPE_MAX ? 413 : api_status_of_command(&err), &err);
+        api_answer_status(c, caller, r->body_len > limit ? 413 : api_status_of_command(&err), &err);
     } else if (!has_room_for(api, &command, &err)) {
         api_answer_err(c, caller, &err);
     } else if (api_leads(c)) {

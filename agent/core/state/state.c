@@ -1,6 +1,7 @@
 #include "agent/core/state/records_0_7.h"
 #include "agent/core/state/state_priv.h"
 
+#include "agent/core/state/batch.h"
 #include "agent/core/state/old_rules.h"
 #include "proto/fence.pb-c.h"
 
@@ -277,6 +278,8 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
     case SKEIN__ENTRY__KIND_CHANGE:
         return state_apply_change(st, entry->change, err);
     case SKEIN__ENTRY__KIND_ENVELOPE:
+        if (batch_is_entry(entry))
+            return batch_try(st, &entry->envelope->envelope, err);
         return state_apply_envelope(st, entry->envelope, err);
     case SKEIN__ENTRY__KIND_PERMIT:
         return state_apply_permit(st, entry->permit, err);

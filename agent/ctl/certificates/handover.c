@@ -1,19 +1,11 @@
 #include "agent/ctl/certificates/handover.h"
 
 #include "agent/ctl/common/backup_image.h"
+#include "agent/ctl/common/batch.h"
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/setting_values.h"
 #include "planner/core/model/tag_key.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
-
-/* Takes command. */
-static int post(const struct cli *cli, const struct signer *signer, msec lifetime, json_t *command,
-                const char *route, struct err *err)
-{
-    _cleanup_json_ json_t *response = NULL;
-    return sign_post_for(cli, signer, lifetime, command, route, &response, err);
-}
 
 int handover_high_availability(const struct cli *cli, const struct signer *signer,
                                const json_t *entries, struct err *err)
@@ -22,7 +14,8 @@ int handover_high_availability(const struct cli *cli, const struct signer *signe
                                           "power_on"};
     json_t *command = json_pack("{s:s, s:b}", "type", "ha-enable", "until_revoked", true);
     JSON_COPY_MEMBERS(command, json_array_get(entries, 0), options);
-    return post(cli, signer, 0, command, "/v1/ha", err);
+    _cleanup_json_ json_t *response = NULL;
+    return sign_post(cli, signer, command, "/v1/ha", &response, err);
 }
 
 static int hand_over_order(const struct cli *cli, const struct signer *signer, const json_t *order,
@@ -33,14 +26,13 @@ static int hand_over_order(const struct cli *cli, const struct signer *signer, c
                                           "rollback", "alerts_from", "until_revoked"};
     json_t *command = json_pack("{s:s}", "type", "order");
     JSON_COPY_MEMBERS(command, order, members);
+    _cleanup_json_ json_t *steps = json_array();
+    batch_add(steps, "/v1/orders", command);
     /* Such an order replaces the policy's previous one. */
     if (json_path_is_true(order, "until_revoked"))
-        return post(cli, signer, 0, command, "/v1/orders", err);
-    if (post(cli, signer, time_at(order, "expires_at") - args_now(), command, "/v1/orders", err) <
-        0)
-        return -(int)err->code;
-    command = json_pack("{s:s, s:s}", "type", "order-remove", "order", text_of(order, "digest"));
-    return post(cli, signer, 0, command, "/v1/orders", err);
+        return batch_post(cli, signer, 0, steps, NULL, err);
+    batch_add_order_removal(steps, order);
+    return batch_post(cli, signer, time_at(order, "expires_at") - args_now(), steps, NULL, err);
 }
 
 int handover_orders(const struct cli *cli, const struct signer *signer, const json_t *entries,
@@ -62,7 +54,8 @@ static int post_until(const struct cli *cli, const struct signer *signer, const 
         return 0;
     }
     json_object_set_new(command, "seconds", json_integer(seconds));
-    return post(cli, signer, 0, command, route, err);
+    _cleanup_json_ json_t *response = NULL;
+    return sign_post(cli, signer, command, route, &response, err);
 }
 
 int handover_holds(const struct cli *cli, const struct signer *signer, const json_t *entries,
@@ -90,17 +83,12 @@ int handover_freezes(const struct cli *cli, const struct signer *signer, const j
     return 0;
 }
 
-/* Empties values. */
-static int set_values(const struct cli *cli, const struct signer *signer, json_t *values,
+static int set_values(const struct cli *cli, const struct signer *signer, const json_t *values,
                       struct err *err)
 {
-    while (json_object_size(values) > 0) {
-        json_t *command =
-            json_pack("{s:s, s:o}", "type", "config-set", "values", setting_take_batch(values));
-        if (post(cli, signer, 0, command, "/v1/config", err) < 0)
-            return -(int)err->code;
-    }
-    return 0;
+    _cleanup_json_ json_t *steps = json_array();
+    batch_add_values(steps, values);
+    return batch_post(cli, signer, 0, steps, NULL, err);
 }
 
 /* Adds all settings to `values`. Only a backup reveals the secrets. */

@@ -4,9 +4,7 @@
 #include "agent/ctl/common/windows.h"
 #include "proto/canon.h"
 
-#define CHANGES_MAX 100    /* in one signed command */
-#define CHANGES_BYTES 8192 /* of their JSON; leaves room for the certificate and a reason */
-#define CATCH_UP_MS 5000   /* until the agent has the leader's settings */
+#define CATCH_UP_MS 5000 /* until the agent has the leader's settings */
 
 static bool is_link_setting(const char *key, const char *field)
 {
@@ -30,21 +28,6 @@ int setting_normalise(const char *key, char **value, struct err *err)
         *value = buf_take(&text);
     }
     return 0;
-}
-
-json_t *setting_take_batch(json_t *values)
-{
-    json_t *batch = json_object();
-    size_t bytes = 0;
-    JSON_EACH_MEMBER (setting, value, values) {
-        if (json_object_size(batch) == CHANGES_MAX || bytes >= CHANGES_BYTES)
-            break;
-        bytes += strlen(setting) + json_dumpb(value, NULL, 0, JSON_ENCODE_ANY);
-        json_object_set(batch, setting, value);
-    }
-    JSON_EACH_MEMBER (setting, value, batch)
-        json_object_del(values, setting);
-    return batch;
 }
 
 int setting_compare(const struct cli *cli, const json_t *settings, json_t *values, json_t **ret,

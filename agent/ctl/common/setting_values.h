@@ -8,9 +8,6 @@
  * values that it cannot parse. Time zone names are expanded to their rules, as for --windows. */
 int setting_normalise(const char *key, char **value, struct err *err);
 
-/* Moves as many values as fit into one signed command to a new object. */
-json_t *setting_take_batch(json_t *values);
-
 /* Has the agent validate the values and compare them with `settings`, the response of GET
  * /v1/config. For an invalid value, the call fails and *ret has "problem.key". */
 int setting_compare(const struct cli *cli, const json_t *settings, json_t *values, json_t **ret,

@@ -12,6 +12,7 @@
 #include "agent/ctl/show/local_time.h"
 #include "proto/base/shell.h"
 #include "proto/base/tidy.h"
+#include "proto/batch_limits.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 #include "tls/pki/handles.h"
@@ -264,19 +265,35 @@ int sign_seal(const struct signer *signer, json_t *command, char **ret, struct e
     return sign_seal_for(signer, 0, command, ret, err);
 }
 
+static void add_reason(const struct signer *signer, json_t *command)
+{
+    if (signer->reason == NULL)
+        return;
+    _cleanup_(freep) char *reason = text_label(signer->reason, SIZE_MAX / 2);
+    json_object_set_new(command, "reason", json_string(reason));
+}
+
 int sign_seal_for(const struct signer *signer, msec needed, json_t *command, char **ret,
                   struct err *err)
 {
     _cleanup_json_ json_t *owned = command;
-    uint8_t nonce[ENVELOPE_NONCE_SIZE];
-    if (getrandom(nonce, sizeof nonce, 0) != sizeof nonce)
+    uint8_t nonces[BATCH_COMMANDS_MAX * ENVELOPE_NONCE_SIZE];
+    size_t size = MAX(json_array_size(command), 1) * ENVELOPE_NONCE_SIZE;
+    msec from = args_now() - signer->backdate;
+    msec lifetime = signer->backdate + sign_get_lifetime(signer, needed);
+    if (size > sizeof nonces)
+        return err_set(err, ERR_LIMIT, "a batch has at most %d commands", BATCH_COMMANDS_MAX);
+    if (getrandom(nonces, size, 0) != (ssize_t)size)
         return err_set(err, ERR_IO, "cannot get random numbers: %m");
-    if (signer->reason != NULL) {
-        _cleanup_(freep) char *reason = text_label(signer->reason, SIZE_MAX / 2);
-        json_object_set_new(owned, "reason", json_string(reason));
+    if (!json_is_array(command)) {
+        add_reason(signer, command);
+        return envelope_sign(command, signer->identity, &signer->cluster, from, lifetime, nonces,
+                             ret, err);
     }
-    return envelope_sign(owned, signer->identity, &signer->cluster, args_now() - signer->backdate,
-                         signer->backdate + sign_get_lifetime(signer, needed), nonce, ret, err);
+    JSON_EACH (part, command)
+        add_reason(signer, part);
+    return envelope_sign_batch(command, signer->identity, &signer->cluster, from, lifetime, nonces,
+                               ret, err);
 }
 
 int sign_post_signed_command(const struct cli *cli, const char *path, const char *envelope,

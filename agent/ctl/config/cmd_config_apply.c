@@ -1,4 +1,5 @@
 /* skein config diff and apply: compare the cluster with a file, and make the cluster match it. */
+#include "agent/ctl/common/batch.h"
 #include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/storage_needs.h"
@@ -8,8 +9,7 @@
 #include "agent/ctl/policy/order_limits.h"
 #include "proto/json_write.h"
 
-#define PROGRESS_STEPS 20 /* between two lines of progress */
-#define RULES_MAX 500     /* the limits of the voters, which a check of one command cannot see */
+#define RULES_MAX 500 /* the limits of the voters, which a check of one command cannot see */
 #define POLICIES_MAX 64
 
 /* As for diff(1) and kubectl diff. */
@@ -107,37 +107,23 @@ static int check_order_removal(const struct comparison *c, const json_t *command
                    "--force maintenance_drain");
 }
 
-/* Has the leader check every command. Without a signer, the roles are not checked. */
+/* Has the leader check every command, and makes each item's first command expect the state that
+ * the leader has seen. Without a signer, the roles are not checked. */
 static int check_steps(const struct cli *cli, const struct comparison *c,
                        const struct signer *signer, struct err *err)
 {
     _cleanup_json_ json_t *user = NULL;
     if (signer != NULL && command_check_find_user(cli, signer, &user, err) < 0)
         return -(int)err->code;
-    JSON_EACH (step, c->steps) {
+    JSON_EACH_AT (i, step, c->steps) {
         _cleanup_json_ json_t *result = NULL;
+        const json_t *previous = i > 0 ? json_array_get(c->steps, i - 1) : NULL;
         if (check_order_removal(c, json_at(step, "command"), err) < 0 ||
             command_check(cli, user, json_at(step, "command"), &result, err) < 0)
             return locate_step_error(c, step, err);
-    }
-    return 0;
-}
-
-static int send_steps(const struct cli *cli, const struct comparison *c,
-                      const struct signer *signer, struct err *err)
-{
-    size_t total = json_array_size(c->steps);
-    JSON_EACH_AT (i, step, c->steps) {
-        _cleanup_json_ json_t *answer = NULL;
-        if (i > 0 && i % PROGRESS_STEPS == 0)
-            fprintf(stderr, "sent %zu of %zu commands\n", i, total);
-        if (sign_post(cli, signer, json_incref(json_at(step, "command")), text_of(step, "route"),
-                      &answer, err) == 0)
-            continue;
-        fprintf(stderr,
-                "%zu of %zu commands were applied; to apply the rest, run the command again\n", i,
-                total);
-        return locate_step_error(c, step, err);
+        if (!json_equal(json_at(step, "kind"), json_at(previous, "kind")) ||
+            !json_equal(json_at(step, "item"), json_at(previous, "item")))
+            json_put_text(json_at(step, "command"), "expected", text_at(result, "expected"));
     }
     return 0;
 }
@@ -211,8 +197,9 @@ CLI_COMMAND(
     cmd_config_apply, struct apply_args, a, (.name = "config apply", .formats = CLI_JSON, .max = 1),
     "usage: skein config apply [--prune] [--dry-run] [OPTION]... FILE\n\n"
     "Make the cluster match a file like that of skein config export. The command validates the\n"
-    "whole file, shows the difference and asks once. It signs only what differs, and each change\n"
-    "requires the same role as its own command. After an interruption, run the command again.\n\n",
+    "whole file, shows the difference and asks once. One signature covers all that differs, and\n"
+    "the cluster applies all of it or nothing. Each change requires the role of its own "
+    "command.\n\n",
     FILE_OPTION(a), OPTION("--prune", a.prune, "also remove what the file's sections omit"),
     OPTION("--dry-run", a.dry_run, "only validate the file and show the difference"),
     SIGNING_OPTIONS(a.sign),
@@ -246,7 +233,8 @@ CLI_COMMAND(
         xasprintf("Apply these changes to cluster %s?", sign_cluster(signer));
     if ((rc = sign_prompt_for_confirmation(cli, &a.sign, question)) != 0)
         return rc;
-    if (config_bmcs_apply(&c.bmcs, &c.difference, err) < 0 || send_steps(cli, &c, signer, err) < 0)
+    if (config_bmcs_apply(&c.bmcs, &c.difference, err) < 0 ||
+        batch_post(cli, signer, 0, c.steps, NULL, err) < 0)
         return cli_failed(err);
     return cli_print_result(cli, result, "Applied %zu change%s.\n", n, n == 1 ? "" : "s");
 }

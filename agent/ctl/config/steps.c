@@ -1,6 +1,6 @@
 /* steps.c - translates a difference into the signed commands that the other subcommands send. */
+#include "agent/ctl/common/batch.h"
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/setting_values.h"
 #include "agent/ctl/config/difference.h"
 #include "proto/json_write.h"
 
@@ -11,11 +11,16 @@ struct steps {
     const char *name;
 };
 
+static void name_item(const struct steps *s, json_t *step)
+{
+    json_put_integer(step, "kind", s->kind);
+    json_put_string(step, "item", s->name);
+}
+
 /* Takes command. */
 static void add_step(const struct steps *s, const char *route, json_t *command)
 {
-    json_array_append_new(s->list, json_pack("{s:s, s:o, s:i, s:s}", "route", route, "command",
-                                             command, "kind", (int)s->kind, "item", s->name));
+    name_item(s, batch_add(s->list, route, command));
 }
 
 /* ---- settings and tags ---- */
@@ -32,11 +37,13 @@ static void add_values(struct steps *s, enum config_kind kind, unsigned selectio
         else if (json_is_string(value) && (selection & VALUES_SET) != 0)
             json_object_set(values, key, value);
     }
+    size_t first = json_array_size(s->list);
+    batch_add_values(s->list, values);
     s->kind = kind;
-    while (json_object_size(values) > 0) {
-        json_t *batch = setting_take_batch(values);
-        s->name = json_object_iter_key(json_object_iter(batch));
-        add_step(s, "/v1/config", json_pack("{s:s, s:o}", "type", "config-set", "values", batch));
+    for (size_t i = first; i < json_array_size(s->list); i++) {
+        json_t *step = json_array_get(s->list, i);
+        s->name = json_object_iter_key(json_object_iter(json_at(step, "command.values")));
+        name_item(s, step);
     }
 }
 

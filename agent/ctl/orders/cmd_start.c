@@ -1,5 +1,6 @@
 /* skein vm start: a signed request to start a VM on the best host. */
 
+#include "agent/ctl/common/batch.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
@@ -65,19 +66,17 @@ static void release_capacity(const struct cli *cli, const json_t *placed)
         reservations_ask_release(cli, text_at(placed, "reservation"), &answer, &ignored);
 }
 
-/* Signs the tags of the VM that the command starts. A null value removes the tag. */
-static int sign_tags(const struct cli *cli, const struct signer *signer, const char *uuid,
-                     json_t *tags, struct err *err)
+/* Returns a new list of steps that set the VM's tags. A null value removes the tag. */
+static json_t *list_tag_steps(const char *uuid, const json_t *tags)
 {
-    _cleanup_json_ json_t *values = json_object(), *answer = NULL;
+    _cleanup_json_ json_t *values = json_object();
+    json_t *steps = json_array();
     JSON_EACH_MEMBER (key, value, tags) {
         _cleanup_(freep) char *setting = tag_setting(TAG_VM, uuid, key);
         json_object_set(values, setting, value);
     }
-    if (json_object_size(values) == 0)
-        return 0;
-    return sign_post(cli, signer, json_pack("{s:s, s:O}", "type", "config-set", "values", values),
-                     "/v1/config", &answer, err);
+    batch_add_values(steps, values);
+    return steps;
 }
 
 /* Stores the current value of each of the VM's `tags` in ret, or null if the tag is not set. The
@@ -98,19 +97,21 @@ static int read_present_tags(const struct cli *cli, const char *uuid, json_t *ta
     return 0;
 }
 
-/* Sets the VM's tags, so that rules apply to it, then requests the start. Consumes `command`. */
+/* Requests the start together with the VM's tags, so that rules apply to it. Consumes `command`. */
 static int request_start(const struct cli *cli, const struct signer *signer, json_t *command,
                          json_t *tags, json_t **ret, struct err *err)
 {
-    _cleanup_json_ json_t *owned = command, *before = json_object();
-    struct err ignored; /* a failed undo only leaves unused tags behind */
     const char *uuid = text_of(command, "uuid");
-    if (read_present_tags(cli, uuid, tags, before, err) < 0 ||
-        sign_tags(cli, signer, uuid, tags, err) < 0)
+    _cleanup_json_ json_t *steps = list_tag_steps(uuid, tags), *before = json_object();
+    struct err ignored; /* a failed undo only leaves unused tags behind */
+    batch_add(steps, "/v1/migrations", command);
+    if (read_present_tags(cli, uuid, tags, before, err) < 0)
         return -(int)err->code;
-    int rc = sign_post(cli, signer, json_incref(command), "/v1/migrations", ret, err);
+    int rc = batch_post(cli, signer, 0, steps, ret, err);
+    /* The leader can still find no plan after the voters have stored the request and the tags. */
+    _cleanup_json_ json_t *undo = list_tag_steps(uuid, before);
     if (rc < 0 && rc != -ERR_TIMEOUT && rc != -ERR_UNKNOWN)
-        sign_tags(cli, signer, uuid, before, &ignored);
+        batch_post(cli, signer, 0, undo, NULL, &ignored);
     return rc;
 }
 

@@ -1,8 +1,8 @@
 /* skein host tag and skein vm tag: list, set and remove the tags of hosts and VMs. */
+#include "agent/ctl/common/batch.h"
 #include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/setting_values.h"
 #include "agent/ctl/common/storage_needs.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/tag_catalog.h"
@@ -172,28 +172,25 @@ static int check_removal(const json_t *row, const json_t *subject, const char *k
                                               : "the VM's libvirt metadata (virsh metadata)");
 }
 
-/* Signs and sends the values, and leaves the object empty. Returns 1 if a tag has changed. */
+/* Signs and sends the values. Returns 1 if a tag has changed. */
 static int send_changes(const struct cli *cli, const struct sign_args *sign, json_t *values,
                         struct err *err)
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
-    bool changed = false;
-    size_t total = json_object_size(values);
+    _cleanup_json_ json_t *all = json_array(), *changing = json_array();
     if (sign_open(cli, sign, &signer, err) < 0)
         return -(int)err->code;
-    for (size_t commands = 0; json_object_size(values) > 0; commands++) {
-        _cleanup_json_ json_t *answer = NULL;
-        size_t done = total - json_object_size(values);
-        if (commands > 0 && commands % 10 == 0)
-            fprintf(stderr, "changing %zu tags: %zu so far\n", total, done);
-        json_t *command =
-            json_pack("{s:s, s:o}", "type", "config-set", "values", setting_take_batch(values));
-        int rc = command_post_if_changed(cli, signer, command, "/v1/config", &answer, err);
+    batch_add_values(all, values);
+    JSON_EACH (step, all) {
+        int rc = command_preview(cli, signer, json_at(step, "command"), err);
         if (rc < 0)
-            return done > 0 ? err_wrap(err, "only %zu of %zu tags were changed", done, total) : rc;
-        changed = changed || json_path_is_true(answer, "changed");
+            return rc;
+        if (rc > 0)
+            json_array_append(changing, step);
     }
-    return changed;
+    if (batch_post(cli, signer, 0, changing, NULL, err) < 0)
+        return -(int)err->code;
+    return json_array_size(changing) > 0;
 }
 
 static int change_tags(const struct cli *cli, const struct sign_args *sign, const json_t *rows,

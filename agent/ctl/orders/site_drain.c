@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "agent/ctl/common/batch.h"
 #include "agent/ctl/common/output.h"
 #include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/wait_loop.h"
@@ -369,6 +370,7 @@ static int pause_drain(const struct cli *cli, const struct site_drain_args *a,
                        const struct sign_args *sign, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL, *status = NULL, *removed = json_array();
+    _cleanup_json_ json_t *steps = json_array();
     _cleanup_(sign_closep) struct signer *signer = NULL;
     if (cli_call(cli, "/v1/orders", NULL, &doc, err) < 0 ||
         cli_call(cli, "/v1/status", NULL, &status, err) < 0 ||
@@ -376,19 +378,16 @@ static int pause_drain(const struct cli *cli, const struct site_drain_args *a,
         return -(int)err->code;
     const json_t *orders = json_object_get(doc, "orders"), *newest = NULL;
     JSON_EACH (order, orders) {
-        _cleanup_json_ json_t *answer = NULL;
         if (!text_is(text_at(order, "site"), a->site))
             continue;
-        if (sign_post(
-                cli, signer,
-                json_pack("{s:s, s:s}", "type", "order-remove", "order", text_of(order, "digest")),
-                "/v1/orders", &answer, err) < 0)
-            return pause_failed(err);
+        batch_add_order_removal(steps, order);
         json_array_append(removed, json_object_get(order, "id"));
         newest = order;
     }
     if (json_array_size(removed) == 0)
         return not_drained(a->site, err);
+    if (batch_post(cli, signer, 0, steps, NULL, err) < 0)
+        return pause_failed(err);
     _cleanup_json_ json_t *result = json_pack("{s:s, s:O}", "site", a->site, "removed", removed);
     _cleanup_(freep) char *resume = site_drain_format_command(newest);
     text_tidy(resume);

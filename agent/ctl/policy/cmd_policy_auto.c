@@ -1,8 +1,8 @@
 /* skein policy auto, manual: the automation level of a policy. The level "auto" is a standing order
  * that lasts until it is revoked. */
+#include "agent/ctl/common/batch.h"
 #include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
-#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/saving.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/order_limits.h"
@@ -12,7 +12,6 @@
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
-#include "proto/cluster_version.h"
 #include "proto/json_write.h"
 #include "proto/plan_classes.h"
 
@@ -266,14 +265,6 @@ static bool is_running(const json_t *record, const struct policy_version *v)
            (v->name == NULL || json_path_equals(record, "active.digest", v->digest));
 }
 
-/* Until the cluster has version 0.8, the voters need one command for each step of a change. */
-static bool needs_steps(const struct cli *cli)
-{
-    _cleanup_json_ json_t *status = fetch_optional(cli, "/v1/status");
-    const char *version = text_at(status, "cluster_version.version");
-    return version == NULL || text_is(version, cluster_version_name(CLUSTER_VERSION_0_7));
-}
-
 /* Sends a command that also activates the version v, if that is new. Takes command. */
 static int send_whole(const struct cli *cli, const struct signer *signer, const json_t *record,
                       const struct policy_version *v, json_t *command, json_t **ret,
@@ -350,7 +341,7 @@ static int make_automatic(const struct cli *cli, const struct auto_args *args, s
     if ((rc = set_limits(cli, args, limits, &v, command, err)) < 0 ||
         (rc = sign_open(cli, &args->sign, &signer, err)) < 0)
         return rc;
-    if (needs_steps(cli))
+    if (batch_is_unsupported(cli))
         rc = automate_in_steps(cli, signer, record, &v, json_deep_copy(command), &answer, err);
     else
         rc = send_whole(cli, signer, record, &v, json_deep_copy(command), &answer, err);
@@ -425,13 +416,11 @@ static int make_manual_in_steps(const struct cli *cli, const struct signer *sign
                                 const json_t *record, const struct policy_version *v,
                                 const json_t *ending, struct err *err)
 {
-    JSON_EACH (order, ending) {
-        _cleanup_json_ json_t *answer = NULL;
-        json_t *command =
-            json_pack("{s:s, s:s}", "type", "order-remove", "order", text_of(order, "digest"));
-        if (sign_post(cli, signer, command, "/v1/orders", &answer, err) < 0)
-            return -(int)err->code;
-    }
+    _cleanup_json_ json_t *steps = json_array();
+    JSON_EACH (order, ending)
+        batch_add_order_removal(steps, order);
+    if (batch_post(cli, signer, 0, steps, NULL, err) < 0)
+        return -(int)err->code;
     if (v->name != NULL && !json_path_equals(record, "active.digest", v->digest) &&
         promote(cli, signer, v, err) < 0)
         return -(int)err->code;
@@ -477,7 +466,7 @@ static int make_manual(const struct cli *cli, const struct auto_args *args,
         if (!args->force && order_check_removal(o, err) < 0)
             return -(int)err->code;
     /* A policy without a stored version has only its standing orders. */
-    if (needs_steps(cli) || (record == NULL && v->name == NULL))
+    if (batch_is_unsupported(cli) || (record == NULL && v->name == NULL))
         rc = make_manual_in_steps(cli, signer, record, v, ending, err);
     else
         rc = send_whole(

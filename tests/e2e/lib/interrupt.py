@@ -6,6 +6,7 @@ The cluster has the hosts hv1 to hv3, the running VMs vm0 to vm2, and the shut-o
 import http.client
 import json
 import os
+import re
 import socket
 import subprocess
 import sys
@@ -14,6 +15,17 @@ from typing import Any, Callable, NamedTuple
 
 SKEIN, SOCKET, KEY = sys.argv[1:]
 RUNNING = ["vm0", "vm1", "vm2"]
+MANY_KEYS = [f"key{i}" for i in range(40)]  # on all running VMs, more than one command holds
+NEW_UUID = "00000000-0000-4000-8000-000000000099"
+NEW_VM = f"""<domain type='kvm'><name>new</name><uuid>{NEW_UUID}</uuid><memory unit='MiB'>64</memory>
+<vcpu>1</vcpu><os><type>hvm</type></os></domain>"""
+CONFIGURATION = """
+settings: {limits.total: 9}
+tags: {vms: {vm0: {tier: gold}}}
+rules: {stay: {type: keep, vms: [vm0]}}
+policies: {thermal_relief: {mode: auto, params: {limit: 72}}}
+ha: {enabled: yes, tags: [tier=gold]}
+"""
 
 
 class Change(NamedTuple):
@@ -38,8 +50,8 @@ def get(path: str) -> Any:
     return json.loads(content)
 
 
-def relay(client: socket.socket, answers: bool) -> bool:
-    """Passes one request on, and returns whether it was signed."""
+def relay(client: socket.socket, answers: bool) -> int:
+    """Passes one request on, and returns its number of signatures."""
     with client.makefile("rb") as request:
         method, path, _ = request.readline().decode().split()
         headers = http.client.parse_headers(request)
@@ -48,7 +60,7 @@ def relay(client: socket.socket, answers: bool) -> bool:
     if answers:
         head = f"HTTP/1.1 {status} -\r\nConnection: close\r\nContent-Length: {len(content)}\r\n\r\n"
         client.sendall(head.encode() + content)
-    return b'"payload"' in body
+    return len(set(re.findall(rb'"signature": ?"([^"]+)"', body)))
 
 
 def run(words: list[str], last: int) -> tuple[bool, int]:
@@ -114,6 +126,37 @@ def policy_is(mode: str, limit: int) -> list[bool]:
     return [policy["mode"] == mode, (policy["active"].get("params") or {}).get("limit") == limit]
 
 
+def has_many_tags() -> list[bool]:
+    keys = [tag["key"] for tag in get("/v1/tags")["tags"]]
+    return [keys.count(key) == len(RUNNING) for key in MANY_KEYS]
+
+
+def interrupt_apply() -> None:
+    def applied() -> list[bool]:
+        values = {setting["key"]: setting["value"] for setting in get("/v1/config")["settings"]}
+        rules = [rule["name"] for rule in get("/v1/rules")["rules"]]
+        has_tag = any(tag["key"] == "tier" for tag in get("/v1/tags")["tags"])
+        has_ha = get("/v1/ha")["enabled"]
+        return [values.get("limits.total") == "9", has_tag, "stay" in rules, has_ha, *policy_is("auto", 72)]
+
+    with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
+        file.write(CONFIGURATION)
+        file.flush()
+        interrupt(Change(["config", "apply", "--yes", file.name], applied))
+
+
+def interrupt_new_vm() -> None:
+    def requested() -> list[bool]:
+        plans = [get(f"/v1/plans/{plan['id']}")["body"] for plan in get("/v1/plans")["plans"]]
+        has_tag = any(tag["id"] == NEW_UUID for tag in get("/v1/tags")["tags"])
+        return [has_tag, NEW_UUID in json.dumps(plans)]
+
+    with tempfile.NamedTemporaryFile("w", suffix=".xml") as file:
+        file.write(NEW_VM)
+        file.flush()
+        interrupt(Change(["vm", "start", "--xml", file.name, "--tag", "role=web"], requested))
+
+
 def interrupt_start() -> None:
     vms = {vm["name"]: vm["uuid"] for vm in get("/v1/vms")["vms"]}
     moves = [{"uuid": vms[f"vm{i + 2}"], "to": f"hv{i}"} for i in (1, 2, 3)]
@@ -132,6 +175,7 @@ for each in [
     Change(["vm", "hold", "--for", "1h", *RUNNING], held),
     Change(["vm", "release", *RUNNING], lambda: [not part for part in held()]),
     Change(["vm", "tag", *RUNNING, "role=db", "env=prod"], tagged),
+    Change(["vm", "tag", *RUNNING, *(f"{key}=1" for key in MANY_KEYS)], has_many_tags),
     Change(["host", "cordon", "hv2", "hv3"], lambda: hosts_are("cordoned")),
     Change(["host", "uncordon", "hv2", "hv3"], lambda: hosts_are("up")),
     Change(["config", "set", "limits.total", "7", "notices.console", "https://skein.example.org"], configured),
@@ -139,4 +183,6 @@ for each in [
     Change(["policy", "manual", "--yes", "--param", "limit=75", "thermal_relief"], lambda: policy_is("manual", 75)),
 ]:
     interrupt(each)
+interrupt_apply()
+interrupt_new_vm()
 interrupt_start()

@@ -293,6 +293,62 @@ static void size_is_bounded(void **state)
                &err, ERR_LIMIT, "larger");
 }
 
+static void each_part_of_a_batch_verifies_alone(void **state)
+{
+    const struct court *c = *state;
+    const uint8_t nonces[9 * ENVELOPE_NONCE_SIZE] = {0};
+    _cleanup_json_ json_t *commands = json_array();
+    struct err err = {0};
+    for (int count = 1; count <= 9; count++) {
+        _cleanup_(freep) char *text = NULL;
+        json_array_append_new(commands, json_pack("{s:s, s:i}", "type", "x", "n", count));
+        assert_ok(envelope_sign_batch(commands, c->alice, &c->world.cluster, NOW, 60000, nonces,
+                                      &text, &err),
+                  &err);
+        _cleanup_json_ json_t *parts = json_loads(text, 0, NULL);
+        assert_int_equal(json_array_size(parts), count);
+        JSON_EACH_AT (i, part, parts) {
+            _cleanup_(envelope_done) struct envelope e = {0};
+            _cleanup_(freep) char *one = json_dumps(part, JSON_COMPACT);
+            assert_ok(verify_at(c, one, NOW, &e, &err), &err);
+            assert_string_equal(e.person, "alice");
+            assert_true(json_equal(e.command, json_array_get(commands, i)));
+        }
+    }
+}
+
+static void an_altered_part_of_a_batch_is_refused(void **state)
+{
+    static const struct {
+        const char *object, *key, *value;
+        enum err_code code;
+    } changes[] = {{"payload.command", "type", "\"y\"", ERR_UNAUTHENTICATED},
+                   {"batch", "index", "1", ERR_UNAUTHENTICATED},
+                   {"batch", "count", "4", ERR_UNAUTHENTICATED},
+                   {"batch", "count", "2", ERR_INVALID},
+                   {"batch", "index", "-1", ERR_INVALID},
+                   {"batch", "path", "[1, 2]", ERR_INVALID}};
+
+    const struct court *c = *state;
+    const uint8_t nonces[3 * ENVELOPE_NONCE_SIZE] = {0};
+    _cleanup_json_ json_t *commands =
+        json_pack("[{s:s}, {s:s}, {s:s}]", "type", "a", "type", "b", "type", "c");
+    _cleanup_(freep) char *text = NULL;
+    struct err err = {0};
+    assert_ok(
+        envelope_sign_batch(commands, c->alice, &c->world.cluster, NOW, 60000, nonces, &text, &err),
+        &err);
+    for (size_t i = 0; i < ARRAY_SIZE(changes); i++) {
+        _cleanup_json_ json_t *parts = json_loads(text, 0, NULL);
+        json_t *part = json_array_get(parts, 0);
+        json_object_set_new(json_at(part, changes[i].object), changes[i].key,
+                            json_loads(changes[i].value, JSON_DECODE_ANY, NULL));
+        _cleanup_(freep) char *altered = json_dumps(part, JSON_COMPACT);
+        assert_err(verify_at(c, altered, NOW, &(struct envelope){0}, &err), &err, changes[i].code,
+                   "envelope");
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -306,6 +362,8 @@ int main(void)
         cmocka_unit_test(revoked_people_are_refused),
         cmocka_unit_test(an_order_until_revoked_outlives_the_certificate),
         cmocka_unit_test(size_is_bounded),
+        cmocka_unit_test(each_part_of_a_batch_verifies_alone),
+        cmocka_unit_test(an_altered_part_of_a_batch_is_refused),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

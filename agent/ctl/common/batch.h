@@ -1,0 +1,22 @@
+/* batch.h - sends a change that consists of several commands with one signature. */
+#ifndef SKEIN_AGENT_CTL_COMMON_BATCH_H
+#define SKEIN_AGENT_CTL_COMMON_BATCH_H
+
+#include "agent/ctl/common/sign.h"
+
+/* Returns true while the voters need one signature for each command, as 0.7.0 does. */
+bool batch_is_unsupported(const struct cli *cli);
+
+/* Appends {"route", "command"} to the steps, and returns that step. Takes command. */
+json_t *batch_add(json_t *steps, const char *route, json_t *command);
+/* Appends the commands that store these settings or tags. */
+void batch_add_values(json_t *steps, const json_t *values);
+/* Appends the removal of a standing order from GET /v1/orders. */
+void batch_add_order_removal(json_t *steps, const json_t *order);
+
+/* The voters apply all steps or none, unless they exceed proto/batch_limits.h. `needed` is as for
+ * sign_post_for(). *ret is the response to the last step; ret may be NULL. */
+int batch_post(const struct cli *cli, const struct signer *signer, msec needed, const json_t *steps,
+               json_t **ret, struct err *err);
+
+#endif
