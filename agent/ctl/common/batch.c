@@ -9,7 +9,7 @@
 #define VALUES_BYTES 8192   /* of their JSON; leaves room for the certificate and a reason */
 #define ENVELOPE_BYTES 4096 /* around a command, with an RSA certificate and a reason */
 
-bool batch_is_unsupported(const struct cli *cli)
+bool cluster_is_upgrading(const struct cli *cli)
 {
     _cleanup_json_ json_t *status = fetch_optional(cli, "/v1/status");
     const char *version = text_at(status, "cluster_version.version");
@@ -65,7 +65,7 @@ int batch_post(const struct cli *cli, const struct signer *signer, msec needed, 
 {
     _cleanup_json_ json_t *response = NULL;
     size_t total = json_array_size(steps), sent = 0;
-    size_t max = total > 1 && !batch_is_unsupported(cli) ? BATCH_COMMANDS_MAX : 1;
+    size_t max = total > 1 && !cluster_is_upgrading(cli) ? BATCH_COMMANDS_MAX : 1;
     while (sent < total) {
         _cleanup_json_ json_t *commands = take_commands(steps, sent, max);
         const json_t *step = json_array_get(steps, sent);

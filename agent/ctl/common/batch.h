@@ -4,8 +4,8 @@
 
 #include "agent/ctl/common/sign.h"
 
-/* Returns true while the voters need one signature for each command, as 0.7.0 does. */
-bool batch_is_unsupported(const struct cli *cli);
+/* Returns true unless the cluster is known to have version 0.8, which a batch requires. */
+bool cluster_is_upgrading(const struct cli *cli);
 
 /* Appends {"route", "command"} to the steps, and returns that step. Takes command. */
 json_t *batch_add(json_t *steps, const char *route, json_t *command);

@@ -67,14 +67,14 @@ bool command_is_unchanged(const struct cli *cli, const struct signer *signer, js
     return changes_nothing(cli, command, preview);
 }
 
-/* Many tags take several commands, whose previews repeat a warning. Returns true if one is new. */
-static bool print_warnings(const json_t *warnings)
+bool command_print_warnings(const json_t *warnings)
 {
     static json_t *printed;
     _cleanup_json_ json_t *shown = text_sanitize_json_copy(warnings);
     bool has_news = false;
     if (printed == NULL)
         printed = json_object();
+    fflush(stdout);
     JSON_EACH (warning, shown) {
         const char *message = text_of(warning, "message"), *remedy = text_at(warning, "remedy");
         if (json_object_get(printed, message) != NULL)
@@ -94,7 +94,7 @@ int command_preview(const struct cli *cli, const struct signer *signer, json_t *
     if (changes_nothing(cli, command, preview))
         return 0;
     json_put_text(command, "expected", text_at(preview, "expected"));
-    if (preview == NULL || !print_warnings(json_at(preview, "warnings")))
+    if (preview == NULL || !command_print_warnings(json_at(preview, "warnings")))
         return 1;
     if (sign_may_ask(signer) && !confirm("Sign it anyway?"))
         return err_set(err, ERR_CANCELLED, "nothing was signed");
@@ -106,8 +106,7 @@ int command_preview_unsigned(const struct cli *cli, json_t *command, struct err 
     _cleanup_json_ json_t *preview = NULL;
     if (command_check(cli, NULL, command, &preview, err) < 0)
         return -(int)err->code;
-    fflush(stdout);
-    print_warnings(json_at(preview, "warnings"));
+    command_print_warnings(json_at(preview, "warnings"));
     return 0;
 }
 

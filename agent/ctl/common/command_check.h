@@ -14,6 +14,8 @@ int command_check(const struct cli *cli, json_t *user, json_t *command, json_t *
 /* Returns true if the signer may send the command, and it would change nothing. After any doubt or
  * error the result is false, so that the caller sends the command and gets the usual response. */
 bool command_is_unchanged(const struct cli *cli, const struct signer *signer, json_t *command);
+/* Prints those of the agent's warnings that this process has not printed. Returns true if any. */
+bool command_print_warnings(const json_t *warnings);
 /* Prints the warnings of the leader's preview, asks a user at a terminal, and makes the command
  * expect the previewed state. Returns 1 if the command should be sent, 0 if it would change
  * nothing, or ERR_CANCELLED. */

@@ -75,16 +75,23 @@ FILE *output_open(const char *path)
     return file;
 }
 
+int output_close(FILE *file, const char *path, struct err *err)
+{
+    bool is_whole = file != NULL && ferror(file) == 0;
+    if (file == NULL || fclose(file) != 0 || !is_whole)
+        return err_set(err, ERR_IO, "cannot write %s: %m", path);
+    return 0;
+}
+
 int output_write(const char *path, const char *text, size_t len, struct err *err)
 {
     struct stat st;
     if (!is_dash(path) && (lstat(path, &st) < 0 || S_ISREG(st.st_mode)))
         return file_write(path, text, len, FILE_PUBLIC_MODE, FILE_ANY_GROUP, err);
     FILE *file = output_open(path);
-    bool written = file != NULL && fwrite(text, 1, len, file) == len;
-    if (file == NULL || fclose(file) != 0 || !written)
-        return err_set(err, ERR_IO, "cannot write %s: %m", path);
-    return 0;
+    if (file != NULL)
+        fwrite(text, 1, len, file);
+    return output_close(file, path, err);
 }
 
 void output_make_private(void)

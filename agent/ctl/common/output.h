@@ -14,6 +14,8 @@ int output_check_options(const struct cli *cli, const char *const *names, const 
 
 /* Like fopen() for writing. */
 FILE *output_open(const char *path);
+/* Fails if the file is NULL, or was not written completely. */
+int output_close(FILE *file, const char *path, struct err *err);
 
 /* Replaces a regular file atomically. Writes directly to a pipe, device or symbolic link. */
 int output_write(const char *path, const char *text, size_t len, struct err *err);

@@ -1,5 +1,6 @@
 #include "agent/ctl/common/progress_watch.h"
 
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -36,7 +37,6 @@ bool progress_is_planned(const json_t *progress)
     return !progress_has_code(progress, "planning") && !progress_has_code(progress, "unconfirmed");
 }
 
-/* For a progress object or a warning. */
 static char *join_message_and_remedy(const json_t *object)
 {
     const char *remedy = text_at(object, "remedy");
@@ -138,26 +138,12 @@ void progress_watch_print(struct progress_watch *w)
     replace_copy(&w->printed, line);
 }
 
-void progress_watch_print_warnings(struct progress_watch *w, const json_t *warnings)
-{
-    if (w->warned == NULL)
-        w->warned = json_object();
-    fflush(stdout);
-    JSON_EACH (warning, warnings) {
-        _cleanup_(freep) char *text = join_message_and_remedy(warning);
-        _cleanup_(freep) char *shown = text_escape(text);
-        if (json_object_get(w->warned, shown) == NULL)
-            fprintf(stderr, "warning: %s\n", shown);
-        json_put_flag(w->warned, shown, true);
-    }
-}
-
 void progress_watch_warn(struct progress_watch *w)
 {
     _cleanup_json_ json_t *response = NULL;
     struct err err;
     if (ask_leader(w, &response, &err) == 0)
-        progress_watch_print_warnings(w, json_at(response, "warnings"));
+        command_print_warnings(json_at(response, "warnings"));
 }
 
 /* ---- the result of the wait ---- */
@@ -232,6 +218,5 @@ int progress_watch_wait(struct progress_watch *w, struct wait_loop loop, struct 
 void progress_watch_done(struct progress_watch *w)
 {
     json_decref(w->progress);
-    json_decref(w->warned);
     free(w->printed);
 }

@@ -34,7 +34,6 @@ struct progress_watch {
     json_t *progress; /* the last one; NULL before the first */
     msec code_since;  /* loop->elapsed when its code was first seen */
     char *printed;
-    json_t *warned;
 };
 
 void progress_watch_done(struct progress_watch *w);
@@ -48,9 +47,7 @@ int progress_watch_judge(const struct progress_watch *w, const struct wait_loop 
 /* Runs the loop with these three steps. */
 int progress_watch_wait(struct progress_watch *w, struct wait_loop loop, struct err *err);
 
-/* Prints a list of the leader's warnings on standard error, each at most once for a watch. */
-void progress_watch_print_warnings(struct progress_watch *w, const json_t *warnings);
-/* Fetches the present warnings about the work, and prints them likewise. */
+/* Fetches the present warnings about the work, and prints those that are new. */
 void progress_watch_warn(struct progress_watch *w);
 
 #endif

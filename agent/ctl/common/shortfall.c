@@ -26,9 +26,8 @@ json_t *ha_risk_list_warnings(const json_t *outcome, const char *change)
 void ha_risk_print_warnings(FILE *to, const json_t *outcome, const char *change)
 {
     _cleanup_json_ json_t *warnings = ha_risk_list_warnings(outcome, change);
-    text_tidy_json(&warnings);
     JSON_EACH (warning, warnings)
-        fprintf(to, "warning: %s\n", json_string_value(warning));
+        text_print_line(to, "warning: %s", json_string_value(warning));
 }
 
 /* Does not fall back to a local worker, because the result is only used for a warning. */

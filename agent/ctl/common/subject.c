@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/vm_find.h"
 #include "proto/base/suggest.h"
 #include "proto/canon.h"
@@ -51,13 +50,6 @@ int subject_find(const struct cli *cli, const char *word, struct subject_ref *re
     return 0;
 }
 
-/* A host that has left the cluster can still be cordoned or in maintenance. */
-static bool has_order(const struct cli *cli, const char *name)
-{
-    _cleanup_json_ json_t *doc = fetch_optional(cli, "/v1/maintenance");
-    return json_find_object_by_string(json_at(doc, "hosts"), "host", name) != NULL;
-}
-
 int subject_check_host_exists(const struct cli *cli, const char *name, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
@@ -66,25 +58,5 @@ int subject_check_host_exists(const struct cli *cli, const char *name, struct er
     if (json_find_object_by_string(json_at(doc, "hosts"), "name", name) == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein host list",
                        name);
-    return 0;
-}
-
-int subject_check_hosts(const struct cli *cli, const json_t *names, struct err *err)
-{
-    _cleanup_json_ json_t *doc = NULL;
-    struct err why;
-    if (json_array_size(names) == 0)
-        return 0;
-    if (cli_call(cli, "/v1/hosts?fields=name,tags", NULL, &doc, &why) < 0) {
-        fprintf(stderr, "warning: the host names were not checked: %s\n", why.msg);
-        return 0;
-    }
-    JSON_EACH (item, names) {
-        const char *name = json_string_value(item);
-        if (json_find_object_by_string(json_object_get(doc, "hosts"), "name", name) == NULL &&
-            !has_order(cli, name))
-            return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein host list",
-                           name);
-    }
     return 0;
 }

@@ -19,8 +19,4 @@ void subject_ref_done(struct subject_ref *s);
 /* Fails unless the agent lists a host of this name. */
 int subject_check_host_exists(const struct cli *cli, const char *name, struct err *err);
 
-/* For a dry run: fails if the list names a host that the agent would refuse as unknown. Prints a
- * warning and succeeds if the agent does not answer. names may be NULL. */
-int subject_check_hosts(const struct cli *cli, const json_t *names, struct err *err);
-
 #endif

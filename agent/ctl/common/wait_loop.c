@@ -108,9 +108,7 @@ static void print_outage(const struct wait_loop *loop, const struct err *err, st
     if (loop->notices == NULL || strcmp(err->msg, printed->msg) == 0)
         return;
     *printed = *err;
-    _cleanup_(freep) char *shown = text_escape(err->msg);
-    fprintf(loop->notices, "waiting: %s\n", shown);
-    fflush(loop->notices);
+    text_print_line(loop->notices, "waiting: %s", err->msg);
 }
 
 /* A prompt wait takes about a fifth of the agent's time, however large the work is. */

@@ -17,14 +17,6 @@ struct copies_args {
     bool deletes, prepares;
 };
 
-static int64_t count_mib(const json_t *copies)
-{
-    int64_t mib = 0;
-    JSON_EACH (copy, copies)
-        mib = sat_add(mib, MAX(number_at(copy, "size_mib"), (int64_t)0));
-    return mib;
-}
-
 static void print_copies(FILE *to, const json_t *copies, bool wide)
 {
     static const struct table_column columns[] = {
@@ -53,7 +45,7 @@ static int delete_copies(const struct cli *cli, const struct sign_args *sign, js
     if (sign_open(cli, sign, &signer, err) < 0)
         return -(int)err->code;
     if (!sign->yes && !confirm("Delete %zu kept %s with %s?", n, n == 1 ? "copy" : "copies",
-                               MIB_TEXT(count_mib(copies))))
+                               MIB_TEXT(sum_at(copies, "size_mib"))))
         return err_set(err, ERR_CANCELLED, "nothing was deleted");
     JSON_EACH (copy, copies) {
         host_files_delete(cli, signer, copy, number_at(copy, "since_ms"), text_at(copy, "host"),

@@ -7,6 +7,7 @@
 #include "agent/ctl/inspect/fleet_view.h"
 #include "agent/ctl/inspect/measurements.h"
 #include "agent/ctl/orders/vm_holds.h"
+#include "agent/ctl/show/text.h"
 #include "planner/core/model/tag_list.h"
 #include "proto/base/names.h"
 #include "proto/base/shell.h"
@@ -20,13 +21,6 @@ static void warn_of_stale(const json_t *list)
     if (n > 0)
         fprintf(stderr, "warning: the versions and tags of %zu host%s may be out of date\n", n,
                 n == 1 ? "" : "s");
-}
-
-static void keep_vms_of(json_t *vms, const char *host)
-{
-    for (size_t i = json_array_size(vms); i-- > 0;)
-        if (strcmp(text_of(json_array_get(vms, i), "host"), host) != 0)
-            json_array_remove(vms, i);
 }
 
 /* Each selector is KEY or KEY=VALUE. */
@@ -112,8 +106,10 @@ static int show_list(const struct cli *cli, const char *key, const struct fleet_
             SHELL("skein %s show %s", view == &fleet_vms ? "vm" : "host", cli->operands[0]),
             SHELL("skein why %s", cli->operands[0]));
     _cleanup_json_ json_t *named = host_list_parse(host);
-    if ((host != NULL && subject_check_hosts(cli, named, err) < 0) ||
-        cli_get(cli, path, &doc, err) < 0)
+    JSON_EACH (name, named)
+        if (subject_check_host_exists(cli, json_string_value(name), err) < 0)
+            return cli_failed(err);
+    if (cli_get(cli, path, &doc, err) < 0)
         return cli_failed(err);
     json_t *list = json_object_get(doc, key);
     keep_matching(list, a, named, selectors);
@@ -205,14 +201,14 @@ CLI_COMMAND(cmd_host_show, struct show_args, a,
         return cli_usage(cli, "%s", err->msg);
     if (find_item(cli, true, &host, err) < 0 ||
         measurements_attach(cli, host, "host", text_of(host, "name"), seconds, err) < 0 ||
-        cli_get(cli, "/v1/vms", &doc, err) < 0)
+        cli_http_get_json(cli, &doc, err, "/v1/vms?host=%s", text_of(host, "name")) < 0)
         return cli_failed(err);
     if (cli->format == CLI_JSON) {
         cli_print_json(host);
         return 0;
     }
+    text_tidy_json(&doc);
     json_t *vms = json_at(doc, "vms");
-    keep_vms_of(vms, text_of(host, "name"));
     fleet_print_item(stdout, &fleet_hosts, host);
     measurements_print(host);
     fleet_print_pools(stdout, host);

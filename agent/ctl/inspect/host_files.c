@@ -77,10 +77,6 @@ void host_files_delete(const struct cli *cli, const struct signer *signer, json_
     bool is_unknown = !deleted && (err.code == ERR_TIMEOUT || err.code == ERR_UNKNOWN);
     const char *failure =
         is_unknown ? "outcome unknown (see skein leftovers) for" : "cannot release";
-    _cleanup_(freep) char *line =
-        xasprintf("%s: %s %s%s%s", text_at(file, "host"), deleted ? "deleted" : failure,
-                  text_or(file, "path", "?"), deleted ? "" : ": ", deleted ? "" : err.msg);
-    _cleanup_(freep) char *shown = text_escape(line);
-    fprintf(to, "%s\n", shown);
-    fflush(to);
+    text_print_line(to, "%s: %s %s%s%s", text_at(file, "host"), deleted ? "deleted" : failure,
+                    text_or(file, "path", "?"), deleted ? "" : ": ", deleted ? "" : err.msg);
 }

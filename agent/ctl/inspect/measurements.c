@@ -116,7 +116,7 @@ void measurements_print(const json_t *subject)
         {"METRIC", .path = "title"},
         {"MEAN", .path = "mean", .right = true},
         {"HIGHEST", .path = "max", .right = true},
-        {"IN THE STEP FROM", .path = "at"},
+        {"HIGHEST AT", .path = "at"},
         {"TREND", .path = "trend"},
     };
     const json_t *response = json_at(subject, "measurements"), *all = json_at(response, "series");

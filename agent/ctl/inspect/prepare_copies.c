@@ -3,6 +3,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/vm_find.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/inspect/host_files.h"
 #include "agent/ctl/plan/placement.h"
 #include "agent/ctl/plan/plan_view.h"
@@ -156,14 +157,13 @@ static void vote_on_plans(struct preparation *p, bool approves)
 
 static void follow_plans(struct preparation *p, msec limit)
 {
-    msec end = clock_mono() + limit;
+    msec end = wait_deadline(limit);
     JSON_EACH (row, p->rows) {
         _cleanup_json_ json_t *doc = NULL;
         struct err err = {0};
         if (has_failed(row))
             continue;
-        msec left = limit > 0 ? MAX(end - clock_mono(), (msec)1) : 0;
-        int rc = plan_follow(p->cli, text_of(row, "plan"), p->out, left, &doc, &err);
+        int rc = plan_follow(p->cli, text_of(row, "plan"), p->out, wait_time_left(end), &doc, &err);
         if (doc != NULL)
             json_object_set(row, "state", json_at(doc, "state"));
         if (rc == 0 && !json_path_equals(doc, "state", "SUCCEEDED"))
@@ -199,10 +199,7 @@ static size_t print_errors(const struct preparation *p)
     JSON_EACH (row, p->rows) {
         if (!has_failed(row))
             continue;
-        _cleanup_(freep) char *line =
-            xasprintf("%s: %s", text_of(row, "vm"), text_of(row, "error"));
-        _cleanup_(freep) char *shown = text_escape(line);
-        fprintf(stderr, "error: %s\n", shown);
+        text_print_line(stderr, "error: %s: %s", text_of(row, "vm"), text_of(row, "error"));
         n++;
     }
     return n;

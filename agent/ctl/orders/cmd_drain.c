@@ -1,4 +1,5 @@
 /* skein drain: a signed order to empty hosts, what stands in its way, and how far it is. */
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/lifetime.h"
@@ -200,16 +201,14 @@ static int start(const struct cli *cli, struct drain_args *a, const struct drain
     struct self_approval approval = self_approval_open(cli, signer, &a->sign, &a->wait);
     bool ask = approval.enabled && approval.ask;
     drain_print_preview(to, preview, ask, cli->format == CLI_WIDE);
-    progress_watch_print_warnings(watch, json_at(preview, "warnings"));
+    command_print_warnings(json_at(preview, "warnings"));
     _cleanup_json_ json_t *printed = text_sanitize_json_copy(preview);
     if (!ask)
         json_object_del(printed, "moves");
     approval.printed = printed;
     if (ask) {
-        int64_t forecast = number_at(preview, "ms"), mib = 0;
-        JSON_EACH (move, json_object_get(preview, "moves"))
-            mib = sat_add(mib, MAX(number_at(move, "mib"), 0));
-        msec needed = lifetime_for_work(0, forecast, mib);
+        int64_t forecast = number_at(preview, "ms");
+        msec needed = lifetime_for_work(0, forecast, sum_at(json_at(preview, "moves"), "mib"));
         sign_print_lifetime(to, signer, needed, forecast);
         approval.announced = sign_get_lifetime(signer, needed);
     }
@@ -255,7 +254,7 @@ static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
         cli_print_json(preview);
     else
         drain_print_preview(stdout, preview, true, cli->format == CLI_WIDE);
-    progress_watch_print_warnings(&watch, json_at(preview, "warnings"));
+    command_print_warnings(json_at(preview, "warnings"));
     progress_watch_warn(&watch);
     return 0;
 }

@@ -6,7 +6,6 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/progress_watch.h"
-#include "agent/ctl/common/subject.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/orders/force.h"
 #include "agent/ctl/orders/host_order.h"
@@ -105,9 +104,8 @@ static void say_done(const struct cli *cli, const struct order *order, const jso
 /* Returns true if all these hosts are merely cordoned, so that no drain has moved their VMs. */
 static bool are_only_cordoned(const struct cli *cli, const struct drain_hosts *hosts)
 {
-    _cleanup_json_ json_t *doc = NULL;
+    _cleanup_json_ json_t *doc = fetch_optional(cli, "/v1/maintenance");
     size_t n = 0;
-    cli_call(cli, "/v1/maintenance", NULL, &doc, &(struct err){0});
     JSON_EACH (host, json_at(doc, "hosts"))
         n += drain_names(hosts, text_at(host, "host")) &&
              json_path_equals(host, "state", "cordoned") &&
@@ -257,7 +255,7 @@ static int give(struct cli *cli, const struct order *order, struct order_args *a
         .to = stderr};
     if (maintenance)
         progress_watch_warn(&watch);
-    if ((a->dry_run && subject_check_hosts(cli, json_object_get(command, "hosts"), err) < 0) ||
+    if ((a->dry_run && command_preview_unsigned(cli, command, err) < 0) ||
         (maintenance && check_empty(cli, a->force || a->dry_run, &shut_off, err) < 0))
         return cli_failed(err);
     if (a->dry_run) {

@@ -112,8 +112,8 @@ static int losses_read(const char *list, struct migration_choice *c, struct err 
 }
 
 /* Adds the VMs that must migrate together with this VM to the command, and their data to *mib.
- * Returns false if there are none. */
-static bool add_group(const struct cli *cli, json_t *command, int64_t *mib)
+ * If the preview fails, the signed request gets the same refusal. */
+static void add_group(const struct cli *cli, json_t *command, int64_t *mib)
 {
     _cleanup_json_ json_t *preview = NULL, *with = json_array();
     const char *uuid = text_of(command, "uuid");
@@ -121,45 +121,36 @@ static bool add_group(const struct cli *cli, json_t *command, int64_t *mib)
         json_pack("{s:s, s:[{s:s, s:s}], s:O*}", "kind", "moves", "moves", "vm", uuid, "to",
                   text_of(command, "to"), "parameters", json_at(command, "parameters"));
     if (preview_fetch_plan(cli, request, &preview, &(struct err){0}) < 0)
-        return false;
+        return;
     JSON_EACH (move, json_at(preview, "moves")) {
         if (strcmp(text_or(move, "uuid", uuid), uuid) == 0)
             continue;
-        _cleanup_(freep) char *name = text_escape(text_of(move, "vm"));
-        fprintf(stderr, "%s must migrate too, because a rule keeps the VMs together\n", name);
+        text_print_line(stderr, "%s must migrate too, because a rule keeps the VMs together",
+                        text_of(move, "vm"));
         *mib = sat_add(*mib, MAX(number_at(move, "mib"), 0));
         json_array_append(with, json_at(move, "uuid"));
     }
+    if (json_array_size(with) == 0)
+        return;
     json_object_set(command, "with", with);
-    return json_array_size(with) > 0;
+    /* If the group cannot be requested, the refusal for the single VM explains the limits. */
+    _cleanup_json_ json_t *result = NULL;
+    if (command_check(cli, NULL, command, &result, &(struct err){0}) == -ERR_INVALID)
+        json_object_del(command, "with");
 }
 
-/* The signature must cover every VM in the plan. If the leader refuses the request because an
- * affinity rule adds other VMs, a second request includes them. Takes ownership of command. */
+/* The signature must cover every VM in the plan. Takes ownership of command. */
 static int post_request(const struct cli *cli, const struct signer *signer, const json_t *vm,
                         json_t *command, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *owned = command;
-    if (command_preview(cli, signer, command, err) < 0)
-        return -(int)err->code;
-    _cleanup_json_ json_t *group = json_deep_copy(command);
-    struct err second;
     int64_t mib =
         sat_add(MAX(number_at(vm, "memory_mib"), 0), MAX(number_at(vm, "local_disk_mib"), 0));
-    int64_t mib_s = number_at(command, "parameters.bandwidth_mib_s");
-    int rc = sign_post_for(cli, signer, lifetime_for_request(mib, mib_s), TAKE_PTR(owned),
-                           "/v1/migrations", ret, err);
-    if (rc == 0 || strstr(err->msg, "RULE_AFFINITY") == NULL || !add_group(cli, group, &mib))
-        return rc;
-    int again = sign_post_for(cli, signer, lifetime_for_request(mib, mib_s), TAKE_PTR(group),
-                              "/v1/migrations", ret, &second);
-    /* The leader rejects a group that is too large as invalid. Report the first error in that case,
-     * because it explains the limits on groups. */
-    if (again == -ERR_INVALID)
-        return rc;
-    if (again < 0)
-        *err = second;
-    return again;
+    add_group(cli, command, &mib);
+    if (command_preview(cli, signer, command, err) < 0)
+        return -(int)err->code;
+    msec needed = lifetime_for_request(mib, number_at(command, "parameters.bandwidth_mib_s"));
+    return sign_post_for(cli, signer, needed, TAKE_PTR(owned), "/v1/migrations", ret, err);
 }
 
 /* The planner cannot change signed settings, so the connections are chosen before the signature. */

@@ -10,7 +10,6 @@
 #include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/listing.h"
 #include "agent/ctl/common/shortfall.h"
-#include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/orders/host_order.h"
@@ -358,7 +357,7 @@ static CLI_COMMAND(
     json_t *command = json_pack("{s:s, s:o}", "type", "rule-add", "rule", rule);
     ha_risk_warn_for_rule(cli, rule);
     if (args.dry_run) {
-        rc = subject_check_hosts(cli, json_at(command, "rule.hosts"), err);
+        rc = command_preview_unsigned(cli, command, err);
         if (rc == 0)
             host_order_dry_run(command);
         json_decref(command);

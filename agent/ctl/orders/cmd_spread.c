@@ -45,14 +45,11 @@ static const struct table_column move_columns[] = {
     {"TIME", .path = "ms", .unit = CELL_MS, .prefix = "~"},
 };
 
-static size_t count_copies(const json_t *preview, int64_t *ret_mib)
+static size_t count_copies(const json_t *moves)
 {
     size_t n = 0;
-    *ret_mib = 0;
-    JSON_EACH (move, json_at(preview, "moves")) {
+    JSON_EACH (move, moves)
         n += json_at(move, "disk_mib") != NULL;
-        *ret_mib = sat_add(*ret_mib, json_integer_at_path(move, "disk_mib"));
-    }
     return n;
 }
 
@@ -82,8 +79,7 @@ static void print_preview(FILE *to, const json_t *preview, bool with_moves)
 {
     _cleanup_json_ json_t *safe = text_sanitize_json_copy(preview);
     const json_t *moves = json_at(safe, "moves");
-    int64_t disk_mib;
-    size_t n_copies = count_copies(safe, &disk_mib);
+    size_t n_copies = count_copies(moves);
     table_print_all(to, host_columns, ARRAY_SIZE(host_columns), json_at(safe, "hosts"), false);
     fputc('\n', to);
     if (with_moves && json_array_size(moves) > 0) {
@@ -98,7 +94,7 @@ static void print_preview(FILE *to, const json_t *preview, bool with_moves)
         fprintf(to,
                 "The local disks of %zu VM%s (%s) are copied, and removed from their old paths. To "
                 "leave such VMs alone, add --no-copy.\n",
-                n_copies, n_copies == 1 ? "" : "s", MIB_TEXT(disk_mib));
+                n_copies, n_copies == 1 ? "" : "s", MIB_TEXT(sum_at(moves, "disk_mib")));
     if (json_path_is_true(safe, "limited"))
         fputs("One plan cannot hold all migrations, so run the command again afterwards.\n", to);
     fflush(to);
@@ -110,18 +106,14 @@ static int post_request(const struct cli *cli, const struct signer *signer, cons
                         json_t **ret, struct err *err)
 {
     json_t *moves = json_array();
-    int64_t mib = 0, ms = 0, disk_mib;
-    JSON_EACH (move, json_at(preview, "moves")) {
+    const json_t *planned = json_at(preview, "moves");
+    JSON_EACH (move, planned)
         json_array_append_new(moves, json_pack("{s:s, s:s}", "uuid", text_of(move, "uuid"), "to",
                                                text_of(move, "to")));
-        mib = sat_add(mib, MAX(number_at(move, "mib"), 0));
-        ms = sat_add(ms, MAX(number_at(move, "ms"), 0));
-    }
-    bool copies = count_copies(preview, &disk_mib) > 0;
-    json_t *command =
-        json_pack("{s:s, s:o, s:b}", "type", "spread", "moves", moves, "copy_storage", copies);
-    return sign_post_for(cli, signer, lifetime_for_work(0, ms, mib), command, "/v1/migrations", ret,
-                         err);
+    json_t *command = json_pack("{s:s, s:o, s:b}", "type", "spread", "moves", moves, "copy_storage",
+                                count_copies(planned) > 0);
+    msec needed = lifetime_for_work(0, sum_at(planned, "ms"), sum_at(planned, "mib"));
+    return sign_post_for(cli, signer, needed, command, "/v1/migrations", ret, err);
 }
 
 static int request(const struct cli *cli, const struct spread_args *a, const json_t *preview,

@@ -169,10 +169,6 @@ static int vacate(const struct cli *cli, msec limit, struct err *err)
     const char *host = text_of(status, "host");
     if (rc < 0)
         return rc;
-    if (json_object_get(status, "roll") == NULL) /* the signal would end it */
-        return err_set(err, ERR_UNSUPPORTED,
-                       "the running agent is too old for skein vacate; restart it to load the "
-                       "installed version");
     if (json_find_object_by_string(json_at(status, "health"), "code", "SKEIN_CLUSTER_SHUT_DOWN") !=
         NULL) {
         printf("%s: the whole cluster is shut down, so no VM is migrated\n", host);

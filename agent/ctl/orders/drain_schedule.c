@@ -9,6 +9,7 @@
 #include "agent/ctl/common/windows.h"
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/show/local_time.h"
+#include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
 #include "proto/base/window.h"
 #include "proto/json_write.h"
@@ -55,9 +56,7 @@ static void print_schedule(const json_t *drain, const char *id)
 /* The hosts can gain VMs until the start, so the work gets at least a day. */
 static msec lifetime_of_work(const json_t *preview)
 {
-    int64_t mib = 0;
-    JSON_EACH (move, json_at(preview, "moves"))
-        mib = sat_add(mib, MAX(number_at(move, "mib"), 0));
+    int64_t mib = sum_at(json_at(preview, "moves"), "mib");
     return MAX(lifetime_for_work(0, number_at(preview, "ms"), mib), DAY_MS);
 }
 

@@ -113,9 +113,7 @@ void shut_off_request(struct self_approval *approval, const struct drain_hosts *
                       FILE *to)
 {
     msec give_up_at = wait_deadline(NEW_LEADER_MS);
-    int64_t mib = 0; /* a copy may have to wait for all others */
-    JSON_EACH (o, list)
-        mib = sat_add(mib, MAX(number_at(o, "copy_mib"), 0));
+    int64_t mib = sum_at(list, "copy_mib"); /* a copy may have to wait for all others */
     JSON_EACH (o, list) {
         _cleanup_json_ json_t *answer = NULL;
         struct err err;
@@ -128,14 +126,13 @@ void shut_off_request(struct self_approval *approval, const struct drain_hosts *
         if (rc == 0 && approval->enabled &&
             self_approve_for_hosts(approval, plan, "from", hosts->names, hosts->n))
             continue;
-        _cleanup_(freep) char *line =
-            rc < 0
-                ? xasprintf("%s stays on %s: %s", text_at(o, "vm"), text_at(o, "host"), err.msg)
-                : xasprintf("%s: the offline migration to %s needs approval: %s", text_at(o, "vm"),
-                            text_at(o, "to"), SHELL("skein plan approve %s", plan));
-        _cleanup_(freep) char *shown = text_escape(line);
-        fprintf(to, "%s\n", shown);
-        fflush(to);
+        if (rc < 0)
+            text_print_line(to, "%s stays on %s: %s", text_at(o, "vm"), text_at(o, "host"),
+                            err.msg);
+        else
+            text_print_line(to, "%s: the offline migration to %s needs approval: %s",
+                            text_at(o, "vm"), text_at(o, "to"),
+                            SHELL("skein plan approve %s", plan));
     }
 }
 

@@ -98,13 +98,9 @@ static int forecast_rest(const struct cli *cli, const json_t *drain, json_t **re
 static int write_page(const char *path, const json_t *doc, struct err *err)
 {
     FILE *file = output_open(path);
-    if (file == NULL)
-        return err_set(err, ERR_INVALID, "cannot write %s: %s", path, strerror(errno));
-    site_write_page(file, doc);
-    bool failed = ferror(file) != 0;
-    if (fclose(file) != 0 || failed)
-        return err_set(err, ERR_INVALID, "cannot write %s: %s", path, strerror(errno));
-    return 0;
+    if (file != NULL)
+        site_write_page(file, doc);
+    return output_close(file, path, err);
 }
 
 static int show(const struct cli *cli, const struct site_drain_args *a, const json_t *doc,
@@ -155,10 +151,9 @@ static int report(const struct cli *cli, const struct site_drain_args *a, struct
                        a->site);
     if (forecast_rest(cli, drain, &rest, err) < 0)
         return -(int)err->code;
-    if (json_path_equals(drain, "state", "stopped")) {
-        _cleanup_(freep) char *reason = text_escape(text_or(drain, "reason", "?"));
-        fprintf(progress_stream(cli), "The drain has stopped: %s\n", reason);
-    }
+    if (json_path_equals(drain, "state", "stopped"))
+        text_print_line(progress_stream(cli), "The drain has stopped: %s",
+                        text_or(drain, "reason", "?"));
     return show_report(cli, a, drain, rest, err);
 }
 
@@ -357,14 +352,6 @@ static int start(const struct cli *cli, const struct site_drain_args *a,
                             SHELL("skein drain --site %s --follow", a->site));
 }
 
-/* The agent's refusal names the signed command, which the user has not typed. */
-static int pause_failed(struct err *err)
-{
-    if (err->code == ERR_DENIED && strstr(err->msg, "has no role that may") != NULL)
-        return err_set(err, ERR_DENIED, "pausing a site drain requires the approver or admin role");
-    return -(int)err->code;
-}
-
 /* Each start adds an order, and the newest one counts. A pause removes all of them. */
 static int pause_drain(const struct cli *cli, const struct site_drain_args *a,
                        const struct sign_args *sign, struct err *err)
@@ -387,7 +374,7 @@ static int pause_drain(const struct cli *cli, const struct site_drain_args *a,
     if (json_array_size(removed) == 0)
         return not_drained(a->site, err);
     if (batch_post(cli, signer, 0, steps, NULL, err) < 0)
-        return pause_failed(err);
+        return -(int)err->code;
     _cleanup_json_ json_t *result = json_pack("{s:s, s:O}", "site", a->site, "removed", removed);
     _cleanup_(freep) char *resume = site_drain_format_command(newest);
     text_tidy(resume);

@@ -14,6 +14,7 @@
 #include "planner/core/plan/plan_doc.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 static const struct verb {
     const char *type, *path, *done;
@@ -30,22 +31,6 @@ struct vote_args {
     const char *ticket;
     bool rollback, this_plan_only;
 };
-
-static json_t *command_json(const struct verb *verb, const struct vote_args *args,
-                            const json_t *doc, const char *digest)
-{
-    char id[PLAN_ID_SIZE];
-    plan_id(digest, id);
-    json_t *o = json_pack("{s:s, s:s, s:s}", "type", verb->type, "plan", id, "digest", digest);
-    if (strcmp(verb->type, "approve") == 0)
-        json_object_set_new(o, "rollback", json_boolean(args->rollback));
-    json_t *later_plans = plan_get_later_plans(doc);
-    if (later_plans != NULL)
-        json_object_set_new(o, "later_plans", later_plans);
-    if (args->ticket != NULL)
-        json_object_set_new(o, "ticket", json_string(args->ticket));
-    return o;
-}
 
 /* A script that approves the plans of a return one by one must not fail at the second plan. */
 static bool is_included_in_earlier_approval(const json_t *doc, const struct signer *signer)
@@ -85,8 +70,9 @@ static int sign_vote(const struct cli *cli, const struct verb *verb, const struc
         !confirm("%s plan %.12s as %s?", verb->type, ret_digest, sign_name(signer)))
         return err_set(err, ERR_CANCELLED, "nothing was signed");
     _cleanup_(freep) char *to = xasprintf("/v1/plans/%.12s/%s", ret_digest, verb->path);
-    return sign_post_for(cli, signer, needed, command_json(verb, args, doc, ret_digest), to, ret,
-                         err);
+    json_t *command = plan_make_vote(verb->type, doc, ret_digest, args->rollback);
+    json_put_text(command, "ticket", args->ticket);
+    return sign_post_for(cli, signer, needed, command, to, ret, err);
 }
 
 static void say_done(const struct cli *cli, const struct verb *verb, bool drain, bool follows,

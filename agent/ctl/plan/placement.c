@@ -22,9 +22,7 @@
 
 static void warn(const char *text)
 {
-    _cleanup_json_ json_t *line = json_pack("[s]", text);
-    text_tidy_json(&line);
-    fprintf(stderr, "warning: %s\n", json_string_value(json_array_get(line, 0)));
+    text_print_line(stderr, "warning: %s", text);
 }
 
 int placement_read_xml(const char *path, json_t **ret, struct err *err)
@@ -321,7 +319,6 @@ void placement_warn_of_rules(const struct cli *cli, const char *uuid, const char
     const json_t *why = json_array_get(json_at(answer, "rejected"), 0);
     if (strncmp(text_or(why, "code", ""), "RULE_", strlen("RULE_")) != 0)
         return;
-    _cleanup_(freep) char *text =
-        xasprintf("do not start the VM on %s: %s", host, text_or(why, "message", ""));
-    warn(text);
+    text_print_line(stderr, "warning: do not start the VM on %s: %s", host,
+                    text_of(why, "message"));
 }

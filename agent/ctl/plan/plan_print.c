@@ -7,21 +7,13 @@
 
 #define VMS_SHOWN 5
 
-/* Frees the line. Names may contain control characters. */
-static void put_line(FILE *to, char *line)
-{
-    _cleanup_(freep) char *escaped = text_escape(line);
-    fprintf(to, "%s\n", escaped);
-    free(line);
-}
-
 void plan_print_rules(FILE *to, const json_t *body)
 {
     JSON_EACH (change, json_at(body, "predicted.rules")) {
         _cleanup_(freep) char *vms = text_join_names(json_at(change, "vms"), NULL, VMS_SHOWN);
-        put_line(to, xasprintf("%s the %s rule %s%s%s", text_or(change, "effect", "changes"),
-                               text_or(change, "enforcement", "?"), text_or(change, "rule", "?"),
-                               vms[0] != '\0' ? " by moving " : "", vms));
+        text_print_line(to, "%s the %s rule %s%s%s", text_or(change, "effect", "changes"),
+                        text_or(change, "enforcement", "?"), text_or(change, "rule", "?"),
+                        vms[0] != '\0' ? " by moving " : "", vms);
     }
 }
 
@@ -29,7 +21,7 @@ void plan_print_cautions(FILE *to, const json_t *body)
 {
     JSON_EACH (caution, json_object_get(body, "cautions")) {
         _cleanup_(freep) char *vms = text_join_names(json_at(caution, "vms"), NULL, VMS_SHOWN);
-        put_line(to, xasprintf("warning: %s: %s", vms, text_of(caution, "text")));
+        text_print_line(to, "warning: %s: %s", vms, text_of(caution, "text"));
     }
 }
 
@@ -52,6 +44,6 @@ void plan_print_transfer_notes(FILE *to, const json_t *forecast, bool wide)
     JSON_EACH (note, json_at(forecast, "transfer_notes")) {
         const char *text = or_empty(json_string_value(note));
         if (wide || !starts_with(text, "the speed is limited")) /* every plan has that note */
-            put_line(to, xstrdup(text));
+            text_print_line(to, "%s", text);
     }
 }

@@ -29,14 +29,12 @@ static char *describe_required_approval(const json_t *body, const char *action)
 static char *describe_file_transfers(const json_t *action)
 {
     const json_t *files = json_object_get(action, "files");
-    int64_t mib = 0, unchanged_mib = 0;
+    int64_t mib = sum_at(files, "mib"), unchanged_mib = sum_at(files, "unchanged_mib");
     bool keeps_copy = false;
     const char *reason = NULL;
     _cleanup_(buf_done) struct buf deleted = {0};
     _cleanup_(buf_done) struct buf spare = {0};
     JSON_EACH (file, files) {
-        mib = sat_add(mib, MAX(number_at(file, "mib"), 0));
-        unchanged_mib = sat_add(unchanged_mib, MAX(number_at(file, "unchanged_mib"), 0));
         if (json_object_get(file, "unchanged_mib") != NULL && json_path_is_true(file, "deleted"))
             keeps_copy = true;
         reason = text_or(file, "full_copy_reason", reason);

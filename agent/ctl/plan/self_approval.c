@@ -106,19 +106,23 @@ static FILE *output(const struct self_approval *a)
     return a->cli->format == CLI_JSON ? stderr : stdout;
 }
 
+json_t *plan_make_vote(const char *type, const json_t *doc, const char *digest, bool rollback)
+{
+    json_t *command = json_pack("{s:s, s:s%, s:s}", "type", type, "plan", digest,
+                                (size_t)(PLAN_ID_SIZE - 1), "digest", digest);
+    if (text_is(type, "approve"))
+        json_object_update_new(command, json_pack("{s:b, s:o*}", "rollback", rollback,
+                                                  "later_plans", plan_get_later_plans(doc)));
+    return command;
+}
+
 int self_approval_vote(const struct self_approval *a, const json_t *doc, const char *digest,
                        bool approve, msec needed, struct err *err)
 {
     _cleanup_json_ json_t *answer = NULL;
     _cleanup_(freep) char *path =
         xasprintf("/v1/plans/%.12s/%s", digest, approve ? "approvals" : "cancel");
-    json_t *command = json_pack("{s:s, s:s%, s:s}", "type", approve ? "approve" : "cancel", "plan",
-                                digest, (size_t)(PLAN_ID_SIZE - 1), "digest", digest);
-    if (approve)
-        json_object_set_new(command, "rollback", json_false());
-    json_t *later_plans = approve ? plan_get_later_plans(doc) : NULL;
-    if (later_plans != NULL)
-        json_object_set_new(command, "later_plans", later_plans);
+    json_t *command = plan_make_vote(approve ? "approve" : "cancel", doc, digest, false);
     int rc = sign_post_for(a->cli, a->signer, needed, command, path, &answer, err);
     if (rc == 0 && plan_awaits_approval(answer))
         fprintf(stderr, "plan %.12s needs further approvals; see: %s\n", digest,

@@ -60,5 +60,7 @@ int self_approve_request(struct self_approval *a, const json_t *answer,
 void self_approval_hint(const struct self_approval *a);
 
 bool plan_approved_by(const json_t *doc, const char *person);
+/* Returns the command that approves, rejects, cancels, pauses or resumes the verified plan. */
+json_t *plan_make_vote(const char *type, const json_t *doc, const char *digest, bool rollback);
 
 #endif

@@ -34,11 +34,8 @@ int wait_for_plan(const struct cli *cli, const char *id, const struct wait_args 
 {
     _cleanup_json_ json_t *doc = NULL;
     struct err err;
-    int seconds;
     bool json = cli->format == CLI_JSON;
-    if (limit_of(args, &seconds, &err) < 0)
-        return cli_failed(&err);
-    int rc = plan_follow(cli, id, json ? stderr : stdout, (msec)seconds * 1000, &doc, &err);
+    int rc = plan_follow(cli, id, json ? stderr : stdout, wait_limit_ms(args), &doc, &err);
     if (json && doc != NULL)
         cli_print_json(doc);
     if (rc < 0)

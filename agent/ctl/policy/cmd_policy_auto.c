@@ -341,7 +341,7 @@ static int make_automatic(const struct cli *cli, const struct auto_args *args, s
     if ((rc = set_limits(cli, args, limits, &v, command, err)) < 0 ||
         (rc = sign_open(cli, &args->sign, &signer, err)) < 0)
         return rc;
-    if (batch_is_unsupported(cli))
+    if (cluster_is_upgrading(cli))
         rc = automate_in_steps(cli, signer, record, &v, json_deep_copy(command), &answer, err);
     else
         rc = send_whole(cli, signer, record, &v, json_deep_copy(command), &answer, err);
@@ -466,7 +466,7 @@ static int make_manual(const struct cli *cli, const struct auto_args *args,
         if (!args->force && order_check_removal(o, err) < 0)
             return -(int)err->code;
     /* A policy without a stored version has only its standing orders. */
-    if (batch_is_unsupported(cli) || (record == NULL && v->name == NULL))
+    if (cluster_is_upgrading(cli) || (record == NULL && v->name == NULL))
         rc = make_manual_in_steps(cli, signer, record, v, ending, err);
     else
         rc = send_whole(

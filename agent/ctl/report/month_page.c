@@ -51,14 +51,6 @@ static void put_bar(FILE *to, int64_t value, int64_t most)
 
 /* ---- plans ---- */
 
-static int64_t sum_of(const json_t *list, const char *key)
-{
-    int64_t sum = 0;
-    JSON_EACH (item, list)
-        sum = sat_add(sum, MAX(number_at(item, key), 0));
-    return sum;
-}
-
 static void put_sums(FILE *to, const json_t *doc)
 {
     char a[TEXT_SIZE], b[TEXT_SIZE];
@@ -66,12 +58,12 @@ static void put_sums(FILE *to, const json_t *doc)
     milli watts = milli_at(doc, "saved.mean_watts");
     fputs("<dl class=\"sums\">\n", to);
     page_sum(to, "plans", text_number(number_at(doc, "plans"), a), "");
-    page_sum(to, "VMs moved", text_number(sum_of(reasons, "succeeded"), a), "");
+    page_sum(to, "VMs moved", text_number(sum_at(reasons, "succeeded"), a), "");
     if (number_at(doc, "stopped") > 0)
         page_sum(to, "VMs stopped", text_number(number_at(doc, "stopped"), a), "");
     if (number_at(doc, "started") > 0)
         page_sum(to, "VMs started", text_number(number_at(doc, "started"), a), "");
-    page_sum(to, "failures", text_number(sum_of(json_at(doc, "causes"), "moves"), a), "");
+    page_sum(to, "failures", text_number(sum_at(json_at(doc, "causes"), "moves"), a), "");
     page_sum(to, "longest downtime", text_ms(number_at(doc, "downtime_ms.longest"), a), "");
     page_sum(to, "host hours saved", with_unit(milli_at(doc, "saved.host_hours"), "", a), "");
     page_sum(to, "energy saved", with_unit(milli_at(doc, "saved.kwh"), " kWh", a),

@@ -75,7 +75,28 @@ const char *text_verdict(const json_t *vote)
     return verdict;
 }
 
+int64_t sum_at(const json_t *list, const char *path)
+{
+    int64_t sum = 0;
+    JSON_EACH (item, list)
+        sum = sat_add(sum, MAX(number_at(item, path), 0));
+    return sum;
+}
+
 /* ---- safe to print ---- */
+
+void text_print_line(FILE *to, const char *fmt, ...)
+{
+    _cleanup_(freep) char *line = NULL;
+    va_list args;
+    va_start(args, fmt);
+    int len = vasprintf(&line, fmt, args);
+    va_end(args);
+    REQUIRE(len >= 0);
+    _cleanup_(freep) char *escaped = text_escape(line);
+    fprintf(to, "%s\n", escaped);
+    fflush(to);
+}
 
 static json_t *tidy_object(const json_t *doc)
 {

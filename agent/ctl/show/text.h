@@ -29,10 +29,15 @@ char *text_state_of(const json_t *plan);
 /* What a person signed about a plan, as a deed: "approved", "cancelled". */
 const char *text_verdict(const json_t *vote);
 
+/* Adds up the known, positive numbers at this path of a list's items. */
+int64_t sum_at(const json_t *list, const char *path);
+
 /* ---- safe to print ---- */
 
 /* text_escape of every string and key of the document: *doc is replaced by a tidy copy. */
 void text_tidy_json(json_t **doc);
+/* Prints one line, escaped for a terminal, and flushes the stream. */
+void text_print_line(FILE *to, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Returns a sanitised copy of doc as a new reference, and leaves doc unchanged. */
 json_t *text_sanitize_json_copy(const json_t *doc);
 

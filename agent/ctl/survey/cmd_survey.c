@@ -93,13 +93,9 @@ static int look(const struct options *o, char **ret, size_t *ret_len, json_t **r
 static int write_page(const char *path, const struct survey *s, struct err *err)
 {
     FILE *f = output_open(path);
-    if (f == NULL)
-        return err_set(err, ERR_IO, "%s: %m", path);
-    survey_page(f, s);
-    bool whole = ferror(f) == 0;
-    if (fclose(f) != 0 || !whole)
-        return err_set(err, ERR_IO, "%s could not be written completely: %m", path);
-    return 0;
+    if (f != NULL)
+        survey_page(f, s);
+    return output_close(f, path, err);
 }
 
 static void print_silent(FILE *to, const json_t *silent)

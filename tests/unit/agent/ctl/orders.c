@@ -92,9 +92,10 @@ static void test_cordon_and_restore(void **unused _unused_)
            "a VM that the drain has stopped starts only if its fallback was restart\n",
            "");
     expect_error("host cordon --dry-run --lifetime banana hv3", 2, "--lifetime");
-    answer_with("GET", "/v1/hosts?fields=name,tags", 200, "{\"hosts\":[{\"name\":\"hv1\"}]}");
-    expect_error("host cordon --dry-run hv1 hv3", 1, "there is no host \"hv3\"");
-    answer_with("GET", "/v1/maintenance", 200, "{\"hosts\":[{\"host\":\"hv3\"}]}");
+    answer_with("POST", "/v1/commands/check", 404,
+                "{\"error\":{\"code\":\"NOT_FOUND\",\"message\":\"there is no host hv3\"}}");
+    expect_error("host cordon --dry-run hv1 hv3", 1, "there is no host hv3");
+    answer_with("POST", "/v1/commands/check", 200, "{\"changed\":true}");
     expect("restore --dry-run hv3", 0, "would sign: {\"hosts\":[\"hv3\"],\"type\":\"restore\"}\n",
            "");
     answer_with("GET", "/v1/maintenance", 200,
@@ -519,10 +520,11 @@ static void test_rules(void **unused _unused_)
     assert_int_equal(number_at(rule, "weight"), 3);
     assert_string_equal(json_string_value(json_array_get(json_object_get(rule, "vms"), 1)),
                         UUID_BIG);
-    answer_with("GET", "/v1/hosts?fields=name,tags", 200,
-                "{\"hosts\":[{\"name\":\"hv1\"},{\"name\":\"hv2\"}]}");
+    answer_with("POST", "/v1/commands/check", 404,
+                "{\"error\":{\"code\":\"NOT_FOUND\",\"message\":\"there is no host hv9\"}}");
     expect_error("rule add --dry-run --type run-on --select role=web --hosts hv9 near", 1,
-                 "there is no host \"hv9\"");
+                 "there is no host hv9");
+    answer_with("POST", "/v1/commands/check", 200, "{\"changed\":true}");
     expect("rule add --dry-run --type run-on --select role=web --hosts hv1,hv2 near", 0,
            "would sign: {\"rule\":{\"enforcement\":\"must\",\"hosts\":[\"hv1\",\"hv2\"],"
            "\"name\":\"near\",\"select\":{\"role\":\"web\"},\"type\":\"run-on\"},"
