@@ -197,10 +197,14 @@ void archive_sample_add_vm(struct archive_sample *sample, const Skein__VmDetail 
         return;
     char key[ARCHIVE_VM_KEY_SIZE];
     unsigned shard = archive_locate_vm(vm->uuid, key);
+    /* The measurement includes some of QEMU's own memory, which the guest does not use. */
+    int64_t used_mib = METRIC_GET(vm, memory_used_mib);
+    if (used_mib != QUANTITY_UNKNOWN && vm->memory_mib > 0)
+        used_mib = MIN(used_mib, sat_signed(vm->memory_mib));
     const milli values[ARCHIVE_N_VM_METRICS] = {
         [ARCHIVE_VM_CPU] =
             percent_of(METRIC_GET(vm, cpu_used_millicores), (int64_t)vm->vcpus * 1000),
-        [ARCHIVE_VM_MEMORY] = in_thousandths(METRIC_GET(vm, memory_used_mib)),
+        [ARCHIVE_VM_MEMORY] = in_thousandths(used_mib),
         [ARCHIVE_VM_STEAL] = METRIC_GET(vm, cpu_steal_milli),
         [ARCHIVE_VM_DISK] = METRIC_GET(vm, io_milli_mib_s),
         [ARCHIVE_VM_NETWORK] = METRIC_GET(vm, net_kbps),

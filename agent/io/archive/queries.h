@@ -33,6 +33,20 @@ struct archive_period {
 int archive_read_period(const struct archive_request *request, struct archive_period *ret,
                         struct err *err);
 json_t *archive_time_json(int64_t seconds);
+
+/* The highest value of one metric in a range. */
+struct archive_peak {
+    unsigned shard;
+    const char *key;
+    size_t cell;
+    const struct archive_metric *metric;
+    milli value;
+    int64_t index; /* of its slot */
+};
+
+/* The finer tiers give a more exact time than the range's slot, if they still have the peak. */
+int64_t archive_find_peak_time(struct archive *archive, const struct archive_range *range,
+                               struct archive_peak peak);
 /* Returns a new {"succeeded", "failed"} for the whole cluster. */
 json_t *archive_count_migrations(struct archive *archive, struct archive_period period);
 

@@ -128,14 +128,48 @@ static void add_to_chart(void *arg, int64_t index, const struct archive_row *row
     }
 }
 
-static void add_overall_values(const struct chart *chart)
+static void raise_peak(void *arg, int64_t index, const struct archive_row *row)
+{
+    struct archive_peak *peak = arg;
+    milli value = archive_cell_max(archive_row_cell(row, peak->cell), peak->metric);
+    if (value == QUANTITY_UNKNOWN || value <= peak->value)
+        return;
+    peak->value = value;
+    peak->index = index;
+}
+
+int64_t archive_find_peak_time(struct archive *archive, const struct archive_range *range,
+                               struct archive_peak peak)
+{
+    int64_t at = archive_range_time(range, peak.index);
+    for (unsigned tier = range->tier; tier > TIER_MINUTE; tier--) {
+        const struct archive_range finer =
+            archive_range_in_tier(tier - 1, at, at + archive_step_seconds(tier));
+        struct archive_peak found = peak;
+        found.value = INT64_MIN;
+        archive_scan(archive, &finer, peak.shard, peak.key, raise_peak, &found);
+        if (found.value < peak.value)
+            break;
+        at = archive_range_time(&finer, found.index);
+    }
+    return at;
+}
+
+static void add_overall_values(struct archive *archive, unsigned shard, const char *key,
+                               const struct chart *chart)
 {
     for (size_t i = 0; i < chart->n_metrics; i++) {
         const struct archive_metric *metric = &chart->metrics[i];
         struct archive_cell total = chart->totals[i];
-        int64_t peak_at = archive_range_time(&chart->range, chart->peak_indexes[i]);
         if (total.seconds == 0)
             continue;
+        const struct archive_peak peak = {.shard = shard,
+                                          .key = key,
+                                          .cell = i,
+                                          .metric = metric,
+                                          .value = archive_cell_max(total, metric),
+                                          .index = chart->peak_indexes[i]};
+        int64_t peak_at = archive_find_peak_time(archive, &chart->range, peak);
         json_object_set_new(
             json_object_get(chart->series, metric->name), "overall",
             json_pack("{s:o, s:o, s:o, s:I}", "mean", json_milli(archive_cell_mean(total, metric)),
@@ -164,7 +198,7 @@ int archive_query_measurements(struct archive *archive, const struct archive_req
         chart.n_metrics = ARCHIVE_N_VM_METRICS;
     }
     archive_scan(archive, &chart.range, shard, key, add_to_chart, &chart);
-    add_overall_values(&chart);
+    add_overall_values(archive, shard, key, &chart);
     *ret = json_pack("{s:o, s:o, s:I, s:o}", "from",
                      archive_time_json(archive_range_time(&chart.range, 0)), "until",
                      archive_time_json(period.until), "step_seconds",

@@ -56,17 +56,13 @@ static json_t *peak_json(struct archive *archive, const struct summary *s, const
 {
     if (peak->host[0] == '\0')
         return NULL;
-    /* The finer tiers give a more exact time, if they still have the peak. */
-    int64_t at = archive_range_time(&s->range, peak->index);
-    for (unsigned tier = s->range.tier; tier > TIER_MINUTE; tier--) {
-        const struct archive_range finer =
-            archive_range_in_tier(tier - 1, at, at + archive_step_seconds(tier));
-        struct peak found = {.metric = peak->metric, .value = QUANTITY_UNKNOWN};
-        archive_scan(archive, &finer, SHARD_HOSTS, peak->host, update_peak, &found);
-        if (found.value < peak->value)
-            break;
-        at = archive_range_time(&finer, found.index);
-    }
+    const struct archive_peak slot = {.shard = SHARD_HOSTS,
+                                      .key = peak->host,
+                                      .cell = peak->metric,
+                                      .metric = &archive_host_metrics[peak->metric],
+                                      .value = peak->value,
+                                      .index = peak->index};
+    int64_t at = archive_find_peak_time(archive, &s->range, slot);
     return json_pack("{s:s, s:o, s:o}", "host", peak->host, "at", archive_time_json(at), unit,
                      canon_milli(peak->value));
 }

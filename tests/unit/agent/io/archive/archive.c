@@ -75,6 +75,8 @@ static void record(struct archive *archive, int64_t seconds, int level, enum arc
     vm.uuid = (char *)UUID;
     vm.state = SKEIN__VM_STATE__VM_RUNNING;
     vm.vcpus = 1;
+    vm.memory_mib = 1024;
+    CODEC_SET(&vm, memory_used_mib, 1100);
     CODEC_SET(&vm, cpu_used_millicores, (uint32_t)level * 10);
     archive_sample_add_hosts(&sample, hosts, ARRAY_SIZE(hosts));
     archive_sample_add_vm(&sample, &vm);
@@ -351,6 +353,15 @@ static void the_summary_describes_the_last_night(void **state _unused_)
     const json_t *period = json_array_get(json_at(item("standby", 0), "periods"), 0);
     assert_string_equal(text_of(period, "from"), "2027-01-01T22:02:00Z");
     assert_string_equal(text_of(period, "until"), "2027-01-02T04:02:00Z");
+
+    /* A chart in coarse steps names the same moment as the summary. */
+    query(first, archive_query_summary, "seconds=2592000");
+    assert_string_equal(text_of(response, "hottest.at"), "2027-01-02T09:02:00Z");
+    query(first, archive_query_measurements, "zone=&seconds=2592000");
+    assert_string_equal(text_of(response, "series.cpu_celsius.overall.max_at"),
+                        "2027-01-02T09:02:00Z");
+    query(first, archive_query_measurements, "vm=" UUID);
+    assert_int_equal(number_at(response, "series.memory_mib.overall.max"), 1024);
 }
 
 static void a_night_follows_the_clock_change(void **state _unused_)
