@@ -11,7 +11,7 @@
 -- ---- the declaration
 
 ---@class skein.Param
----@field type "number"|"integer"|"percent"|"celsius"|"duration"|"boolean"|"string"|"choice"
+---@field type "number"|"integer"|"percent"|"celsius"|"duration"|"boolean"|"string"|"choice"|"zone"
 ---@field default any the value that applies unless it is overridden
 ---@field min? any
 ---@field max? any

@@ -4,7 +4,7 @@
 local P = policy {
     name = "office_hours", api = 2, description = "stops tagged VMs outside their hours",
     params = {
-        zone = { type = "string", default = "UTC", doc = "time zone, like Europe/Berlin or +02:00" },
+        zone = { type = "zone", default = "UTC", doc = "time zone, like Europe/Berlin or +02:00" },
         days = { type = "string", default = "mon-fri", doc = "days of the VMs whose tag names none" },
         early = { type = "duration", default = "15m", min = "0s", doc = "VMs start this much earlier, so that their hosts can wake" },
     },

@@ -56,7 +56,7 @@ globals.duration = function(text) return seconds(text, 2) end
 
 local PARAM_FIELDS <const> = { "type", "default", "min", "max", "unit", "doc", "choices", "main" }
 local PARAM_TYPES <const> = { "number", "integer", "percent", "celsius", "duration", "boolean",
-                              "string", "choice" }
+                              "string", "choice", "zone" }
 
 local function bounded(name, spec, value, level)
     local lo, hi = spec.min, spec.max
@@ -81,6 +81,12 @@ local function checked(name, spec, value, level)
             error(("parameter '%s' must be a %s, not a %s"):format(name, t, type(value)), level + 1)
         end
         return value
+    elseif t == "zone" then
+        if type(value) ~= "string" or not native.zone_offset(value, 0) then
+            error(("parameter '%s': zone '%s' is not known (a name such as \"Europe/Berlin\", \"UTC\", \"+02:00\")")
+                  :format(name, tostring(value)), level + 1)
+        end
+        return value
     elseif t == "choice" then
         return one_of("choice of parameter '" .. name .. "':", value, spec.choices, level + 1)
     end
@@ -94,7 +100,7 @@ local function checked(name, spec, value, level)
     return bounded(name, spec, value, level + 1)
 end
 
-local UNBOUNDED <const> = { "boolean", "string", "choice" }
+local UNBOUNDED <const> = { "boolean", "string", "choice", "zone" }
 
 -- Bounds are of the parameter's kind, words are text.
 local function check_details(name, spec, level)

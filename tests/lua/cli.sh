@@ -255,6 +255,8 @@ done
 "$skein" policy check -o json "$tmp/a.lua" >"$tmp/told.json"
 is told '.[0].parameters.a | [.type, .default, .min, .max, .unit] | @text' '["number",2.5,0,9,"cores"]'
 is told '.[0].params.b' 300
+printf 'local P = policy { name = "a", api = 2, params = { z = { type = "zone", default = "Berlin" } } }\nfunction P.plan(c) end' >"$tmp/a.lua"
+says 1 "parameter 'z': zone 'Berlin' is not known" policy check "$tmp/a.lua"
 
 # What is declared and has no effect is said.
 printf 'local P = policy { name = "a", api = 1, schedule = { from = "1:00", to = "2:00" } }\nfunction P.trigger(c) return true end\nfunction P.score() return 1 end' >"$tmp/a.lua"
