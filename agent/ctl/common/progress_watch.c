@@ -118,6 +118,8 @@ int progress_watch_fetch(struct progress_watch *w, const struct wait_loop *loop,
         w->code_since = loop->elapsed;
     json_decref(w->progress);
     w->progress = progress;
+    json_decref(w->warnings);
+    w->warnings = json_incref(json_at(response, "warnings"));
     *err = (struct err){0};
     return 0;
 }
@@ -218,5 +220,6 @@ int progress_watch_wait(struct progress_watch *w, struct wait_loop loop, struct 
 void progress_watch_done(struct progress_watch *w)
 {
     json_decref(w->progress);
+    json_decref(w->warnings);
     free(w->printed);
 }

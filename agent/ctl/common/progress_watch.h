@@ -33,6 +33,7 @@ struct progress_watch {
     /* Owned by the watch. */
     json_t *progress; /* the last one; NULL before the first */
     msec code_since;  /* loop->elapsed when its code was first seen */
+    json_t *warnings; /* of the last look */
     char *printed;
 };
 

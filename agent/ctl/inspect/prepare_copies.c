@@ -13,7 +13,6 @@
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/migration.h"
 #include "planner/core/plan/plan_doc.h"
-#include "proto/base/clock.h"
 #include "proto/canon.h"
 
 struct preparation {

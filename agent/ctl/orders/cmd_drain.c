@@ -169,7 +169,9 @@ static int follow(const struct drain_args *a, struct progress_watch *watch,
     /* Without --wait, the signed order is the result. */
     if (rc == -ERR_TIMEOUT && !a->wait.given && watch->progress != NULL)
         rc = 0;
-    if (a->wait.given)
+    /* The last lines of a single successful plan have said what its report would. */
+    bool is_reported = json_array_size(series.ids) == 1 && series.has_succeeded;
+    if (a->wait.given && (!is_reported || cli->format == CLI_WIDE))
         drain_print_report(cli, series.ids, watch->to);
     if (rc == 0 && a->wait.given && a->include_shut_off)
         rc = shut_off_wait(cli, json_at(preview, "shut_off"), wait_time_left(deadline), watch->to,
@@ -180,7 +182,7 @@ static int follow(const struct drain_args *a, struct progress_watch *watch,
         records = fetch_records(cli, &hosts, rc == 0);
     if (a->wait.given && !a->include_shut_off)
         print_shut_off(watch->to, records, preview);
-    progress_watch_warn(watch);
+    command_print_warnings(watch->warnings);
     if (rc == 0 && a->wait.given)
         print_success(watch, records);
     if (cli->format == CLI_JSON && records != NULL)

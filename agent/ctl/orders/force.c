@@ -1,8 +1,6 @@
 #include "agent/ctl/orders/force.h"
 
 #include "agent/ctl/common/batch.h"
-#include "proto/canon.h"
-#include "proto/json_read.h"
 
 char *force_prepare(const struct cli *cli, const char *route, json_t *command, bool force)
 {

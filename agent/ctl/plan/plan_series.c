@@ -29,6 +29,7 @@ static int leave_plan(struct plan_series *s, struct err *err)
     const char *id = text_of(doc, "id"), *state = text_of(doc, "state");
     plan_follower_free(TAKE_PTR(s->follower));
     s->shown[0] = '\0';
+    s->has_succeeded = text_is(state, "SUCCEEDED");
     if (!s->needs_success || !plan_has_ended(state))
         return 0;
     if (text_is(state, "SUCCEEDED") || text_is(state, "SUPERSEDED"))

@@ -12,7 +12,8 @@ struct plan_series {
     bool needs_success;             /* a plan that fails ends the wait */
 
     /* Owned by the series. */
-    json_t *ids; /* of the plans that were seen; may be NULL */
+    json_t *ids;        /* of the plans that were seen; may be NULL */
+    bool has_succeeded; /* the plan that has ended last */
     char shown[HASH_HEX_SIZE], offered[HASH_HEX_SIZE];
     struct plan_follower *follower; /* of the shown plan */
     struct progress_watch *watch;
