@@ -3,7 +3,7 @@
 #define SKEIN_PROTO_BATCH_LIMITS_H
 
 #define BATCH_ROUTE "/v1/commands"
-/* Each voter verifies every command twice within one turn of its loop. */
+/* Each voter applies every command twice within one turn of its loop. */
 #define BATCH_COMMANDS_MAX 128
 #define BATCH_BYTES_MAX (960u << 10) /* a request to the leader must fit into one frame */
 

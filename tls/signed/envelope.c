@@ -206,22 +206,47 @@ static int admit(const struct roster_person *person, struct envelope *e)
     return 0;
 }
 
-static int check_signature(const struct parts *parts, gnutls_x509_crt_t certificate,
-                           const char *digest, struct err *err)
+/* Verifies the certificate, and its signature of the document. */
+static int check_signature(const struct parts *parts, const char *schema, const json_t *document,
+                           const struct anchor *people, const struct cluster *cluster, msec now,
+                           struct subject *ret, struct err *err)
+{
+    _cleanup_(chain_done) struct chain chain = {.n = 0};
+    if (chain_read(parts->certificate, &chain, err) < 0 ||
+        anchor_verify(people, chain.crts, chain.n, cluster->name, USE_PERSON, now, ret, err) < 0)
+        return -(int)err->code;
+    return signature_check(chain.crts[0], schema, document, parts->signature, err);
+}
+
+/* The parts of a batch differ only in their paths to the signed root. */
+static int check_batch_signature(const struct parts *parts, const char *digest,
+                                 const struct anchor *people, const struct cluster *cluster,
+                                 msec now, struct verified_batch *known, struct subject *ret,
+                                 struct err *err)
 {
     _cleanup_json_ json_t *root = NULL;
-    if (parts->batch == NULL)
-        return signature_check(certificate, ENVELOPE_SCHEMA, parts->payload, parts->signature, err);
+    char question[HASH_HEX_SIZE];
     if (batch_tree_get_signed_document(digest, parts->batch, &root, err) < 0)
         return -(int)err->code;
-    return signature_check(certificate, BATCH_SCHEMA, root, parts->signature, err);
+    _cleanup_json_ json_t *inputs =
+        json_pack("[O, s, s]", root, parts->certificate, parts->signature);
+    if (canon_digest(BATCH_SCHEMA, inputs, question, err) < 0)
+        return -(int)err->code;
+    if (known->at == now && strcmp(known->question, question) == 0) {
+        *ret = known->signer;
+        return 0;
+    }
+    if (check_signature(parts, BATCH_SCHEMA, root, people, cluster, now, ret, err) < 0)
+        return -(int)err->code;
+    *known = (struct verified_batch){.at = now, .signer = *ret};
+    memcpy(known->question, question, sizeof question);
+    return 0;
 }
 
 static int check_signer(const struct parts *parts, const struct roster *roster,
                         const struct anchor *people, const struct cluster *cluster, msec now,
-                        struct envelope *e, struct err *err)
+                        struct verified_batch *known, struct envelope *e, struct err *err)
 {
-    _cleanup_(chain_done) struct chain chain = {.n = 0};
     struct subject subject;
     const struct roster_person *person;
     int rc;
@@ -235,11 +260,12 @@ static int check_signer(const struct parts *parts, const struct roster *roster,
     }
     if (strlen(parts->certificate) > CERTIFICATE_MAX)
         return err_set(err, ERR_LIMIT, "certificate larger than %d bytes", CERTIFICATE_MAX);
-    if ((rc = chain_read(parts->certificate, &chain, err)) < 0 ||
-        (rc = anchor_verify(people, chain.crts, chain.n, cluster->name, USE_PERSON, now, &subject,
-                            err)) < 0 ||
-        (rc = check_signature(parts, chain.crts[0], e->digest, err)) < 0 ||
-        (rc = roster_admit(roster, &subject, &person, err)) < 0)
+    if (parts->batch != NULL)
+        rc = check_batch_signature(parts, e->digest, people, cluster, now, known, &subject, err);
+    else
+        rc = check_signature(parts, ENVELOPE_SCHEMA, parts->payload, people, cluster, now, &subject,
+                             err);
+    if (rc < 0 || (rc = roster_admit(roster, &subject, &person, err)) < 0)
         return rc;
     memcpy(e->key, subject.key, sizeof e->key);
     return admit(person, e);
@@ -248,6 +274,15 @@ static int check_signer(const struct parts *parts, const struct roster *roster,
 int envelope_verify(const char *bytes, size_t len, const struct roster *roster,
                     const struct anchor *people, const struct cluster *cluster, msec now,
                     struct envelope *ret, struct err *err)
+{
+    return envelope_verify_with_memory(bytes, len, roster, people, cluster, now,
+                                       &(struct envelope_memory){0}, ret, err);
+}
+
+int envelope_verify_with_memory(const char *bytes, size_t len, const struct roster *roster,
+                                const struct anchor *people, const struct cluster *cluster,
+                                msec now, struct envelope_memory *memory, struct envelope *ret,
+                                struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
     _cleanup_(envelope_done) struct envelope e = {0};
@@ -260,7 +295,8 @@ int envelope_verify(const char *bytes, size_t len, const struct roster *roster,
         (rc = parse_payload(parts.payload, cluster, now, &e, err)) < 0)
         return rc;
     bool lasts = is_until_revoked(e.command);
-    if ((rc = check_signer(&parts, roster, people, cluster, lasts ? e.issued_at : now, &e, err)) <
+    struct verified_batch *known = lasts ? &memory->as_issued : &memory->as_now;
+    if (check_signer(&parts, roster, people, cluster, lasts ? e.issued_at : now, known, &e, err) <
         0)
         return err_wrap(err, "envelope");
     /* After a renewal, the revoked certificate is not the one in the envelope. Revocation lists

@@ -63,4 +63,21 @@ int envelope_verify(const char *bytes, size_t len, const struct roster *roster,
                     const struct anchor *people, const struct cluster *cluster, msec now,
                     struct envelope *ret, struct err *err);
 
+struct verified_batch {
+    char question[HASH_HEX_SIZE]; /* the digest of the root, the certificate and the signature */
+    msec at;
+    struct subject signer;
+};
+
+/* The last batch signature that was valid. Zero it at first, and whenever `people` changes. */
+struct envelope_memory {
+    struct verified_batch as_now, as_issued;
+};
+
+/* Gives the result of envelope_verify(), but verifies the signature of a batch only once. */
+int envelope_verify_with_memory(const char *bytes, size_t len, const struct roster *roster,
+                                const struct anchor *people, const struct cluster *cluster,
+                                msec now, struct envelope_memory *memory, struct envelope *ret,
+                                struct err *err);
+
 #endif

@@ -17,6 +17,7 @@
 
 /* The root CAs and the roster against which signed commands are verified. */
 struct court {
+    uint64_t number; /* unique in this process */
     struct cluster cluster;
     char *machines_pem, *people_pem, *crl, *text; /* owned; text: of the roster */
     struct anchor *machines, *people;             /* owned */
@@ -104,7 +105,9 @@ static int take_roster(struct court *c, const struct court *previous, msec at, s
 static int court_new(const struct cluster *cluster, const struct trust_roots *roots,
                      const struct court *previous, msec at, struct court **ret, struct err *err)
 {
+    static _Atomic uint64_t n_courts;
     _cleanup_(court_freep) struct court *c = xcalloc(1, sizeof *c);
+    c->number = ++n_courts;
     c->cluster = *cluster;
     c->machines_pem = xstrdup(roots->machines);
     c->people_pem = xstrdup(roots->people);
@@ -140,9 +143,18 @@ static int verify(void *arg, const uint8_t *bytes, size_t len, msec wall, struct
                   struct err *err)
 {
     const struct court *c = ((const struct trust_store *)arg)->own;
+
+    static _Thread_local struct {
+        uint64_t court;
+        struct envelope_memory memory;
+    } last;
     struct envelope e = {0};
-    int rc =
-        envelope_verify((const char *)bytes, len, c->roster, c->people, &c->cluster, wall, &e, err);
+    if (last.court != c->number) {
+        last.court = c->number;
+        last.memory = (struct envelope_memory){0};
+    }
+    int rc = envelope_verify_with_memory((const char *)bytes, len, c->roster, c->people,
+                                         &c->cluster, wall, &last.memory, &e, err);
     if (rc < 0)
         return rc;
     *ret = (struct trust_command){

@@ -344,8 +344,18 @@ static void an_altered_part_of_a_batch_is_refused(void **state)
         json_object_set_new(json_at(part, changes[i].object), changes[i].key,
                             json_loads(changes[i].value, JSON_DECODE_ANY, NULL));
         _cleanup_(freep) char *altered = json_dumps(part, JSON_COMPACT);
-        assert_err(verify_at(c, altered, NOW, &(struct envelope){0}, &err), &err, changes[i].code,
-                   "envelope");
+        _cleanup_(freep) char *sound = json_dumps(json_array_get(parts, 1), JSON_COMPACT);
+        _cleanup_(envelope_done) struct envelope e = {0};
+        struct envelope_memory memory = {0};
+        /* The memory of a sound part does not vouch for the altered one. */
+        assert_ok(envelope_verify_with_memory(sound, strlen(sound), c->roster,
+                                              c->world.people_anchor, &c->world.cluster, NOW,
+                                              &memory, &e, &err),
+                  &err);
+        assert_err(envelope_verify_with_memory(altered, strlen(altered), c->roster,
+                                               c->world.people_anchor, &c->world.cluster, NOW,
+                                               &memory, &e, &err),
+                   &err, changes[i].code, "envelope");
     }
 }
 
