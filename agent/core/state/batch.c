@@ -56,8 +56,13 @@ int batch_read(const uint8_t *list, size_t len, struct batch *ret, struct err *e
         return -(int)err->code;
     if (json_array_size(parts) == 0 || json_array_size(parts) > BATCH_COMMANDS_MAX)
         return err_set(err, ERR_LIMIT, "a batch must have 1 to %d commands", BATCH_COMMANDS_MAX);
+    size_t n_values = 0;
     JSON_EACH_AT (i, part, parts) {
         char *text;
+        n_values += json_object_size(json_at(part, "payload.command.values"));
+        if (n_values > BATCH_VALUES_MAX)
+            return err_set(err, ERR_LIMIT, "a batch changes at most %d settings and tags",
+                           BATCH_VALUES_MAX);
         if (check_part(parts, i, err) < 0 ||
             canon_dump(part, &text, &ret->envelopes[i].len, err) < 0)
             return -(int)err->code;

@@ -49,11 +49,12 @@ void batch_add_order_removal(json_t *steps, const json_t *order)
 static json_t *take_commands(const json_t *steps, size_t first, size_t max)
 {
     json_t *commands = json_array();
-    size_t bytes = 0;
+    size_t bytes = 0, n_values = 0;
     for (size_t i = first; i < MIN(json_array_size(steps), first + max); i++) {
         json_t *command = json_at(json_array_get(steps, i), "command");
         bytes += ENVELOPE_BYTES + json_dumpb(command, NULL, 0, JSON_COMPACT);
-        if (i > first && bytes > BATCH_BYTES_MAX)
+        n_values += json_object_size(json_at(command, "values"));
+        if (i > first && (bytes > BATCH_BYTES_MAX || n_values > BATCH_VALUES_MAX))
             break;
         json_array_append(commands, command);
     }

@@ -111,6 +111,13 @@ static void only_a_whole_batch_is_accepted(void **unused _unused_)
     assert_err(try_parts(&f, sign_all(&f, json_pack("[o]", order("cordon", "hv1")))), &f.err,
                ERR_INVALID, "cannot contain");
     assert_err(try_parts(&f, json_array()), &f.err, ERR_LIMIT, "1 to 128");
+    json_t *values = json_object();
+    for (int i = 0; i <= BATCH_VALUES_MAX; i++) {
+        _cleanup_(freep) char *key = xasprintf("tag.host.hv1/key%d", i);
+        json_put_string(values, key, "x");
+    }
+    json_t *large = json_pack("[{s:s, s:o}]", "type", "config-set", "values", values);
+    assert_err(try_parts(&f, sign_all(&f, large)), &f.err, ERR_LIMIT, "at most 1000");
 }
 
 int main(void)
