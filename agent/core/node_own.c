@@ -84,6 +84,9 @@ static void follow_clock(struct node *node, const struct hv_clock *seen)
     int64_t off = sat_sub(hv_clock_at(clock, seen->wall), seen->world);
     int64_t slack = hv_clock_span(seen, CLOCK_SLACK_MS);
     bool has_changed = clock->speed_milli != seen->speed_milli || clock->ends_at != seen->ends_at;
+    /* A restarted agent needs the earlier speeds for the times of stored plans. */
+    if (clock->speed_milli == 0 && seen->past != NULL)
+        node->past = *seen->past;
     if (has_changed || off > slack || off < -slack) {
         remember_clock(node);
         *clock = *seen;

@@ -9,6 +9,7 @@
 #include <uv.h>
 
 #include "agent/sim/answer.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
@@ -19,6 +20,7 @@
 #define QUEUE_MAX (128u << 20) /* bytes that a client does not fetch: it is given up */
 #define PENDING_MAX 10000      /* requests that wait */
 #define SLEEP_MAX_MS 1000      /* the world's time never stands still for longer */
+#define CORNERS_MAX 128        /* changes of the speed that a restarted agent learns */
 #define NO_HOST SIZE_MAX
 
 struct server;
@@ -51,6 +53,8 @@ struct server {
     uint64_t began;     /* uv_hrtime() at the world's moment 0 */
     msec until;         /* the world's wall time at which this speed ends; 0: it lasts */
     double later_speed; /* from then on */
+    Skein__SimCorner corners[CORNERS_MAX]; /* the newest first */
+    size_t n_corners;
     LIST_HEAD(, conn) conns;
     struct pending *pending;
     size_t n_pending, cap_pending;
@@ -109,6 +113,11 @@ static void conn_reply(struct conn *c, Skein__SimReply *reply)
     CODEC_SET(&clock, speed_milli, (uint32_t)(s->speed * 1000 + 0.5));
     if (s->until != 0)
         CODEC_SET(&clock, until_ms, (uint64_t)s->until);
+    Skein__SimCorner *past[CORNERS_MAX];
+    clock.past = past;
+    if (reply->kind_case == SKEIN__SIM_REPLY__KIND_DETAIL)
+        for (size_t i = 0; i < s->n_corners; i++)
+            past[clock.n_past++] = &s->corners[i];
     reply->clock = &clock;
     struct writing *w = xcalloc(1, sizeof *w);
     w->bytes = frame_pack(&reply->base, &len);
@@ -127,9 +136,20 @@ static void conn_reply(struct conn *c, Skein__SimReply *reply)
 
 /* ---- speed ---- */
 
+static void add_corner(struct server *s)
+{
+    Skein__SimCorner corner = SKEIN__SIM_CORNER__INIT;
+    CODEC_SET(&corner, wall_ms, (uint64_t)clock_wall());
+    CODEC_SET(&corner, at_ms, (uint64_t)MAX(world_wall(s->world), 0));
+    s->n_corners = MIN(s->n_corners + 1, (size_t)CORNERS_MAX);
+    memmove(&s->corners[1], &s->corners[0], (s->n_corners - 1) * sizeof corner);
+    s->corners[0] = corner;
+}
+
 /* The moment stays, what follows passes faster or slower. */
 static void run_at(struct server *s, double speed)
 {
+    add_corner(s);
     s->speed = speed;
     s->until = 0;
     s->began = uv_hrtime() - (uint64_t)((double)world_now(s->world) / speed * 1e6);

@@ -23,7 +23,8 @@ struct sim {
     char *socket, *host;
     struct sensors *sensors; /* not asked: the world has its own */
     pthread_t watcher;
-    int stop[2]; /* a pipe: a byte in it tells the watcher to end */
+    int stop[2];         /* a pipe: a byte in it tells the watcher to end */
+    struct hv_past past; /* before the first observation; results borrow it, so it never changes */
 
     pthread_mutex_t lock; /* of the two below */
     hypervisor_changed changed;
@@ -145,6 +146,18 @@ static bool detail_ok(const Skein__HostDetail *d)
     return true;
 }
 
+/* The agent follows the later changes of the speed itself. */
+static void learn_past(struct sim *sim, const Skein__SimClock *clock)
+{
+    struct hv_past *past = &sim->past;
+    if (past->n > 0)
+        return;
+    for (; past->n < MIN(clock->n_past, ARRAY_SIZE(past->corners)); past->n++) {
+        past->corners[past->n].wall = MIN(sat_signed(clock->past[past->n]->wall_ms), TIME_MAX);
+        past->corners[past->n].world = MIN(sat_signed(clock->past[past->n]->at_ms), TIME_MAX);
+    }
+}
+
 static int sim_observe(struct hypervisor *hv, Skein__HostDetail **ret, struct hv_clock *ret_clock,
                        struct err *err)
 {
@@ -164,10 +177,12 @@ static int sim_observe(struct hypervisor *hv, Skein__HostDetail **ret, struct hv
         sensors_filter_simulated(hv->sensors, (*ret)->summary);
     (*ret)->summary->has_observed_at_ms = 1;
     (*ret)->summary->observed_at_ms = (uint64_t)began;
+    learn_past((struct sim *)hv, clock);
     *ret_clock = (struct hv_clock){.wall = clock_wall(),
                                    .world = (msec)clock->at_ms,
                                    .speed_milli = clock->speed_milli,
-                                   .ends_at = sat_signed(clock->until_ms)};
+                                   .ends_at = sat_signed(clock->until_ms),
+                                   .past = &((struct sim *)hv)->past};
     return 0;
 }
 

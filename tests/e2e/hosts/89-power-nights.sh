@@ -122,18 +122,12 @@ cause_is_true() {
         any($reasons[].message; inside($cause)))'
 }
 
-# A restarted agent does not know the simulator's earlier speeds, so to it, the plans before an update
-# seem minutes apart. That looks like a conflict, until they are two days old.
-is_healthy() {
-    local ignored=SKEIN_NOTHING_SAVED
-    ((night > ${updated_in:--3} + 2)) || ignored+="|SKEIN_POLICIES_CONFLICT"
-    shows "[.health[] | select(.severity != \"info\" and (.code | test(\"$ignored\") | not))] | ., . == []" status
-}
+# cause_is_true judges the finding of a missed night.
+is_healthy() { shows '[.health[] | select(.severity != "info" and .code != "SKEIN_NOTHING_SAVED")] | ., . == []' status; }
 
 for ((night = 1; night <= NIGHTS; night++)); do
     day=$((night - 1))
     event=${EVENTS[(first_day + day) % 10]}
-    [ "$event" != update ] || updated_in=$night
     : >"$WORK/reasons"
     ((night == 1)) || check "day $night passes (event: $event)" spend_day
     check "night $night passes" spend_night

@@ -253,6 +253,23 @@ static void a_speed_ends_exactly_at_its_time(void **state)
     assert_in_range(clock.world, end, end + 1000);
 }
 
+static void a_new_agent_learns_the_earlier_speeds(void **state)
+{
+    struct fixture *f = *state;
+    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
+    request.kind_case = SKEIN__SIM_REQUEST__KIND_SPEED;
+    request.speed = 4000;
+    struct hv_clock slow = clock_of(f);
+    rest(200);
+    _cleanup_(freep) char *hastened = ask(f, &request);
+    assert_string_equal(hastened, "");
+    struct hv_result r = call(f, 1, HV_OBSERVE, "", "");
+    assert_int_equal(r.err.code, ERR_OK);
+    /* With the present speed alone, the result would be 13 minutes too early. */
+    assert_true(llabs(hv_clock_at(&r.clock, slow.wall) - slow.world) < 60000);
+    hv_result_done(&r);
+}
+
 static void unknown_hosts_are_told(void **state)
 {
     struct fixture *f = *state;
@@ -519,6 +536,7 @@ int main(void)
         TEST(observed),
         TEST(its_clock_is_told_and_can_be_hastened),
         TEST(a_speed_ends_exactly_at_its_time),
+        TEST(a_new_agent_learns_the_earlier_speeds),
         TEST(unknown_hosts_are_told),
         TEST(moved),
         TEST(stopped),
