@@ -715,8 +715,9 @@ int planner_run(const struct planner_problem *p, struct planner_result **ret, st
         with.awake = awake;
     _cleanup_(freep) uint8_t *extra_moves = count_extra_moves(p);
     with.extra_moves = extra_moves;
-    _cleanup_(freep) bool *spare = spare_hosts_list_for_plan(p);
-    with.spare = spare;
+    _cleanup_(freep) bool *spare = p->spare == NULL ? spare_hosts_list_for_plan(p) : NULL;
+    if (spare != NULL) /* otherwise the caller's choice applies */
+        with.spare = spare;
     if (p->should == PLANNER_SHOULD_AUTO)
         with.should = tiers_first_pass(p);
     if ((rc = run_with_power(&with, &kept, err)) < 0)

@@ -138,8 +138,9 @@ CLI_COMMAND(
     "Spread the running VMs evenly over the hosts, once. Use it after you add a host, or after a\n"
     "rolling update. Each host that is up gets a share in proportion to its memory, also if the\n"
     "VMs are idle. Rules, holds, cordons, freezes and approval rules apply, and hosts in standby\n"
-    "stay off. A busy or hot host gets no VMs. The command names the obstacle of each host that\n"
-    "stays below its share. Requires the operator or admin role.\n\n"
+    "stay off. A busy or hot host gets no VMs, but a host that sleeps at night does. The command\n"
+    "names the obstacle of each host that stays below its share. Requires the operator or admin\n"
+    "role.\n\n"
     "Local disks are copied, unless storage.local is stay. The command says how much it would\n"
     "copy before the plan is approved.\n\n" SELF_APPROVAL_HELP,
     OPTION("--dry-run", a.dry_run, "show the migrations without requesting them"),

@@ -145,7 +145,7 @@ struct planner_problem {
     const int64_t *vm_cost, *vm_order; /* [n_vms] */
     /* [n_vms] The penalty for migrating each VM, as a number of moves. planner_run() sets it. */
     const uint8_t *extra_moves;
-    const bool *spare; /* [n_hosts] hosts that should sleep at night, or NULL; likewise */
+    const bool *spare; /* [n_hosts] hosts that should sleep at night; NULL: planner_run() picks */
     const bool
         *awake; /* [n_hosts] hosts that are neither emptied nor put on standby; NULL = none */
     const char *load_unit; /* of what the thousandths are of, for messages: "°C" */

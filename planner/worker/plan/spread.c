@@ -132,6 +132,9 @@ static int preview(const struct planning *p, json_t **ret, struct err *err)
         if (disk_mib > 0)
             cost[v] = 1000 * MIN(MOVE_COST / 10 + disk_mib / DISK_MIB_PER_COST, COPY_COST_MAX);
     }
+    /* The user asks for every host to be filled, which outranks the choice of a sleeping host. */
+    _cleanup_(freep) bool *none = xcalloc((size_t)m->n_hosts + 1, sizeof *none);
+    problem.spare = none;
     problem.candidate = candidate;
     problem.vm_cost = cost;
     problem.even = PLANNER_EVEN_MEMORY;

@@ -155,6 +155,23 @@ static bool is_about_heat(const char *code)
            strcmp(code, "RECOVERING") == 0;
 }
 
+/* The search obeys a policy's `prefer` as it does a refusal. */
+static bool is_less_preferred(const struct outcome *o, int vm, int host,
+                              struct planner_verdict *ret)
+{
+    const struct model_vm *v = &o->model->vms[vm];
+    if (!o->shared->prefers)
+        return false;
+    milli here = shared_preference(o->shared, NULL, vm, v->host);
+    milli there = shared_preference(o->shared, NULL, vm, host);
+    if (here == QUANTITY_UNKNOWN || there == QUANTITY_UNKNOWN || here - there < SHARED_POINT)
+        return false;
+    *ret = (struct planner_verdict){.reject = true};
+    snprintf(ret->message, sizeof ret->message, "the active policies prefer %s for it",
+             o->model->hosts[v->host].name);
+    return true;
+}
+
 /* Returns false if the VM can migrate to the host. */
 static bool find_obstacle(struct outcome *o, int vm, int host, struct obstacle *ret)
 {
@@ -178,9 +195,13 @@ static bool find_obstacle(struct outcome *o, int vm, int host, struct obstacle *
                                      ret);
         return true;
     }
-    if (o->shared == NULL || !shared_objects(o->shared, vm, host, &objections))
+    if (o->shared == NULL)
         return false;
-    set_overridable_obstacle(o, vm, host, &objections.first, "change the policy", ret);
+    if (shared_objects(o->shared, vm, host, &objections))
+        verdict = objections.first;
+    else if (!is_less_preferred(o, vm, host, &verdict))
+        return false;
+    set_overridable_obstacle(o, vm, host, &verdict, "change the policy", ret);
     return true;
 }
 
