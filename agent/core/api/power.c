@@ -100,8 +100,6 @@ void api_add_missed_night_finding(const struct api_context *c, json_t *health)
         health_finding(CHECK_NOTHING_SAVED, host,
                        json_sprintf("%s stayed awake for most of the night, because %s", host,
                                     text_of(cause, "message")));
-    /* The remedy for a delay is of no use after its end. */
-    if (text_at(cause, "remedy") != NULL && text_at(cause, "until") == NULL)
-        json_object_set_new(finding, "remedy", json_string(text_of(cause, "remedy")));
+    json_object_set_new(finding, "remedy", json_string(text_of(cause, "remedy")));
     json_array_append_new(health, finding);
 }

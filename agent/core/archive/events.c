@@ -1,6 +1,7 @@
 #include "agent/core/archive/events.h"
 
 #include "agent/core/api/timeline.h"
+#include "agent/core/base/health.h"
 #include "agent/core/state/timeline.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
@@ -174,6 +175,11 @@ json_t *archive_select_alarms(const json_t *health, const struct view *view)
         json_t *alarm =
             json_pack("{s:s, s:s, s:s, s:s}", "code", code, "about", about, "severity",
                       text_of(finding, "severity"), "reason", text_of(finding, "message"));
+        /* The morning summary quotes this alarm, possibly after the finding has ended. */
+        if (strcmp(code, health_check(CHECK_NOTHING_SAVED)->code) == 0)
+            json_object_set_new(
+                alarm, "reason",
+                json_sprintf("%s; %s", text_of(finding, "message"), text_of(finding, "remedy")));
         if (view_find(view, about) != NULL)
             json_put_text(alarm, "host", about);
         if (vm != NULL) {

@@ -128,9 +128,23 @@ static json_t *parse_reason(const Skein__NightRecord *record)
     return json_loadb((const char *)record->cause.data, record->cause.len, 0, NULL);
 }
 
+/* A reason describes one moment of the night, but its remedy is read on the next day. */
+static void adapt_remedy(json_t *cause)
+{
+    if (text_at(cause, "until") != NULL)
+        awake_reason_advise(cause, "check that this delay ends before the next night",
+                            "skein vm holds");
+    else if (text_at(cause, "remedy") == NULL)
+        awake_reason_advise(cause, "see whether a host can sleep in the next night",
+                            "skein power enable --dry-run");
+}
+
 json_t *missed_night_read_cause(const Skein__NightRecord *record)
 {
-    return record != NULL && record->missed ? parse_reason(record) : NULL;
+    json_t *cause = record != NULL && record->missed ? parse_reason(record) : NULL;
+    if (json_is_object(cause))
+        adapt_remedy(cause);
+    return cause;
 }
 
 void missed_night_resume(struct missed_night *night, const Skein__NightRecord *record, msec now)

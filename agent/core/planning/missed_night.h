@@ -31,7 +31,8 @@ void missed_night_resume(struct missed_night *night, const Skein__NightRecord *r
 /* Takes a sample if one is due, and stores the record if it has changed enough. */
 void missed_night_tick(const struct planning *planning, struct step *s, const struct state *state);
 
-/* Returns a new reason with the member "host", or NULL unless the record has a missed night. */
+/* Returns a new reason with the member "host" and a remedy that helps at any hour, or NULL unless
+ * the record has a missed night. */
 json_t *missed_night_read_cause(const Skein__NightRecord *record);
 
 #endif

@@ -53,6 +53,8 @@ static void print_missed_night(const json_t *cause)
     _cleanup_(freep) char *message = local_time_convert(text_of(cause, "message"));
     printf("The last night saved little or nothing. %s stayed awake, because %s.\n",
            text_of(cause, "host"), message);
+    if (text_at(cause, "remedy") != NULL)
+        printf("  remedy: %s\n", text_of(cause, "remedy"));
 }
 
 /* Lists each remedy once, for the first host that it concerns. */

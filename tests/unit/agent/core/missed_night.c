@@ -157,6 +157,13 @@ static void nobody_expects_a_saving_from_these_nights(void **state)
     assert_string_equal(get_cause(f), "");
 }
 
+static void a_cause_without_a_remedy_gets_one_that_helps_by_day(void **state)
+{
+    struct fixture *f = *state;
+    spend(f, NIGHT, AWAKE_NO_DATA);
+    assert_string_equal(get_member(f, "command"), "skein power enable --dry-run");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -164,6 +171,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(the_longest_cause_is_named_before_the_night_ends),
         TEST(a_new_leader_continues_the_night_and_keeps_the_finding),
+        TEST(a_cause_without_a_remedy_gets_one_that_helps_by_day),
         TEST(each_night_has_its_own_cause),
         TEST(a_late_standby_saves_the_night),
         TEST(a_few_minutes_of_standby_do_not),
