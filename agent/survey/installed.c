@@ -5,6 +5,7 @@
 #include "agent/core/sensors/curve.h"
 #include "agent/core/voters/voters.h"
 #include "planner/core/constraints/sleeping_reserve.h"
+#include "planner/core/constraints/spare_order.h"
 #include "planner/core/standby_bound.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
@@ -36,9 +37,16 @@ static bool knows_bmc_holders(const struct model *m)
     return FIND_BY_VALUE(m->hosts, m->n_hosts, stores_bmcs, TRI_YES) != NULL;
 }
 
+static double get_awake_cost(const struct model *m, const struct model_host *h)
+{
+    if (sleeping_reserve_host_has_pinned_vm(m, (int)(h - m->hosts), NULL))
+        return 0;
+    /* A host that a user has chosen to sleep gets a vote last. */
+    return spare_order_host_is_chosen(h) ? HUGE_VAL : sleeping_reserve_get_idle_cost(h);
+}
+
 static struct voters_host describe_host(const struct model *m, const struct model_host *h)
 {
-    bool is_pinned = sleeping_reserve_host_has_pinned_vm(m, (int)(h - m->hosts), NULL);
     /* A hold or a package update ends, so it must not attract a vote. If a tested host gets a
      * lasting duty, the leader gives it the vote anyway. */
     bool is_only_busy = h->can_wake == TRI_YES && h->stays_awake != NULL;
@@ -49,7 +57,7 @@ static struct voters_host describe_host(const struct model *m, const struct mode
                                 .there = true,
                                 .fit = h->state == HOST_UP,
                                 .may_sleep = is_only_busy || installed_host_may_sleep(h),
-                                .awake_cost = is_pinned ? 0 : sleeping_reserve_get_idle_cost(h)};
+                                .awake_cost = get_awake_cost(m, h)};
 }
 
 bool installed_choice_of_voters_matters(const struct model *m)

@@ -5,6 +5,7 @@
 
 #include "planner/core/constraints/lower.h"
 #include "planner/core/constraints/sleeping_reserve.h"
+#include "planner/core/constraints/spare_order.h"
 #include "planner/core/standby_bound.h"
 #include "planner/core/wake.h"
 #include "proto/base/shell.h"
@@ -121,6 +122,15 @@ static json_t *explain_vote(const struct model *m)
     return reason;
 }
 
+static json_t *explain_spare_voter(const struct model_host *h, const struct model_host *spare)
+{
+    json_t *reason =
+        awake_reason_new(AWAKE_VOTER, "it is a voter, and only voter %s may sleep", spare->name);
+    if (spare_order_host_is_chosen(h) && !spare_order_host_is_chosen(spare))
+        return awake_reason_advise(reason, "let it sleep instead", ENABLE_COMMAND);
+    return reason;
+}
+
 /* Returns a reason if the quorum needs this voter because of another one. */
 static json_t *explain_other_voter(const struct model *m, const struct model_host *h)
 {
@@ -128,8 +138,7 @@ static json_t *explain_other_voter(const struct model *m, const struct model_hos
         if (other == h || other->voter != TRI_YES)
             continue;
         if (other->spare_voter || other->state == HOST_STANDBY)
-            return awake_reason_new(AWAKE_VOTER, "it is a voter, and only voter %s may sleep",
-                                    other->name);
+            return explain_spare_voter(h, other);
         if (other->state != HOST_UP && other->state != HOST_CORDONED)
             return awake_reason_new(AWAKE_VOTER, "it is a voter, and voter %s is %s", other->name,
                                     host_state_name(other->state));

@@ -3,6 +3,7 @@
 #include "agent/core/model/fleet.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/power_log.h"
+#include "agent/core/planning/power_pause.h"
 #include "planner/core/wake.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
@@ -28,6 +29,9 @@ static void add_running_host(const struct api_context *c, const struct model_hos
     if (h->needed_for != NULL)
         add_row(list, h->name, "work", 0,
                 json_sprintf("a %s needs the host", wake_describe_why_host_is_needed(h)));
+    struct err pause;
+    if (power_pause_check(c->state, c->step->now.wall, &pause) < 0)
+        add_row(list, h->name, "user", 0, json_string(pause.msg));
     if (text_is(model_tag(&h->tags, "standby"), "never"))
         add_row(list, h->name, "user", 0, json_string("the host has the tag standby=never"));
     if (power_log_avoids_standby(log, c->step))

@@ -1,6 +1,7 @@
 #include "agent/core/planning/power_pause.h"
 
 #include "agent/core/orders/settings.h"
+#include "planner/core/awake.h"
 #include "planner/core/energy.h"
 #include "proto/base/quantity.h"
 
@@ -22,7 +23,7 @@ int power_pause_check(const struct state *state, msec wall, struct err *err)
         return 0; /* the agent reports an invalid setting */
     if (wall >= until)
         return 0;
-    return err_set(err, ERR_CONFLICT, "power saving is paused until %s (skein power resume)",
+    return err_set(err, ERR_CONFLICT, AWAKE_PAUSE_PREFIX "%s (skein power resume)",
                    TIME_TEXT(until));
 }
 

@@ -63,7 +63,7 @@ CLI_PLAIN_COMMAND(
     "A second table lists what keeps a host awake or in standby:\n"
     "  wake-up    The host has woken within limits.min_up_s\n"
     "  work       A plan, a placement or a rolling update needs the host\n"
-    "  user       The host has the tag standby=never or standby=keep\n"
+    "  user       The host has the tag standby=never or standby=keep, or saving is paused\n"
     "  failure    Policies wait after a failed standby or wake-up\n"
     "  budget     Power saving would exceed power.write_budget_gib\n",
     EXAMPLES("  skein vm holds\n"))

@@ -19,6 +19,8 @@ struct estimate_request {
     const char *zone;                /* unless params has one; NULL: UTC */
     const json_t *stored;            /* further policies, from estimate_resume_vms(); or NULL */
     double standby_watts;
+    /* Hours whose load the cluster has not measured count as idle, and not as the present load. */
+    bool assumes_idle;
     const char *stage;        /* shown with the progress on a terminal, or NULL */
     struct fork_server *stem; /* borrowed, so that many estimates start it only once; or NULL */
 };
@@ -40,13 +42,14 @@ json_t *estimate_count_power_sources(const json_t *snapshot);
 
 /* Estimates a night at the snapshot's load, or at the usual load of its nights if it has learned
  * that. *ret is a new reference: {"hosts": [NAME] in standby, "watts", "hours", "kwh", "assumed",
- * "usual_load", "too_short", "window", "plans": [BODY]}.
+ * "usual_load", "idle_load" (only if true), "too_short", "window", "plans": [BODY]}.
  * The snapshot is modified, because a copy of a large one takes hundreds of MiB. */
 int estimate_night(json_t *snapshot, const struct estimate_request *request, json_t **ret,
                    struct err *err);
 
 /* Replays a week at the snapshot's usual load, or at its present load if it has not learned that.
- * *ret is as for estimate_history(). Fails with ERR_LIMIT if that would take too long. */
+ * *ret is as for estimate_history(), with "usual_load" if all hours of a day are known. Fails with
+ * ERR_LIMIT if that would take too long. */
 int estimate_week(const json_t *snapshot, const struct estimate_request *request, json_t **ret,
                   struct err *err);
 

@@ -21,24 +21,43 @@ static msec find_start_of_night(const struct estimator *e, msec now)
     return at;
 }
 
-/* Scales the load to the highest that is usual in this night. Returns false if that is unknown. */
-static bool apply_usual_load(struct trace *t, const json_t *week, msec length)
+enum night_load { LOAD_USUAL, LOAD_PRESENT, LOAD_IDLE };
+
+/* Sets *ret_cores to the highest load that has been measured in the hours of this night. */
+static enum night_load choose_load(const struct estimator *e, const json_t *snapshot, msec start,
+                                   milli *ret_cores)
 {
     struct profile profile;
-    milli usual = 0, present = 0;
+    bool has_gap = false, has_measurement = false;
     profile_init(&profile);
-    profile_take(&profile, week);
-    for (msec at = t->at[0]; at < t->at[0] + length; at += PROFILE_EVERY) {
-        if (profile_at(&profile, at) == QUANTITY_UNKNOWN)
-            return false;
-        usual = MAX(usual, profile_at(&profile, at));
+    profile_take(&profile, json_at(snapshot, "history.week"));
+    *ret_cores = 0;
+    msec end = start + energy_night_minutes(&e->night) * MINUTE_MS;
+    for (msec at = start; at < end; at += PROFILE_EVERY) {
+        milli cores = profile_at(&profile, at);
+        if (cores == QUANTITY_UNKNOWN) {
+            has_gap = true;
+            continue;
+        }
+        has_measurement = true;
+        *ret_cores = MAX(*ret_cores, cores);
     }
+    if (!has_gap)
+        return LOAD_USUAL;
+    /* The present load says something about a night only during one. */
+    if (!e->request->assumes_idle || estimator_is_night(e, time_at(snapshot, "taken_at")))
+        return LOAD_PRESENT;
+    return has_measurement ? LOAD_USUAL : LOAD_IDLE;
+}
+
+static void scale_load(struct trace *t, milli cores)
+{
+    milli present = 0;
     for (int v = 0; v < t->n_vms; v++)
         present = sat_add(present, known_or_zero(t->used[v]));
     for (int v = 0; v < t->n_vms && present > 0; v++)
         if (t->used[v] != QUANTITY_UNKNOWN)
-            t->used[v] = sat_mul(t->used[v], usual) / present;
-    return present > 0;
+            t->used[v] = sat_mul(t->used[v], cores) / present;
 }
 
 /* The only sample is long enough for any plan to end. */
@@ -121,16 +140,21 @@ int estimate_night(json_t *snapshot, const struct estimate_request *request, jso
     _cleanup_(estimator_done) struct estimator e = {.request = request, .backtest.plans = plans};
     if (estimator_load(&e, ESTIMATE_MOVES_MAX, err) < 0)
         return -(int)err->code;
-    t = make_trace(snapshot, find_start_of_night(&e, MAX(time_at(snapshot, "taken_at"), WEEK_MS)));
-    bool is_usual = apply_usual_load(t, json_at(snapshot, "history.week"),
-                                     energy_night_minutes(&e.night) * MINUTE_MS);
+    msec start = find_start_of_night(&e, MAX(time_at(snapshot, "taken_at"), WEEK_MS));
+    milli cores;
+    enum night_load load = choose_load(&e, snapshot, start, &cores);
+    t = make_trace(snapshot, start);
+    if (load != LOAD_PRESENT)
+        scale_load(t, cores);
     if (estimator_start(&e, t, err) < 0)
         return -(int)err->code;
     double baseline_watts = sum_watts(e.replay, t->n_hosts);
     if (pack(&e, t->n_vms, err) < 0)
         return -(int)err->code;
     *ret = describe(&e, t, baseline_watts);
-    json_put_flag(*ret, "usual_load", is_usual);
+    json_put_flag(*ret, "usual_load", load == LOAD_USUAL);
+    if (load == LOAD_IDLE)
+        json_put_flag(*ret, "idle_load", true);
     json_put_flag(*ret, "too_short", is_too_short(&e));
     return 0;
 }

@@ -10,23 +10,30 @@
 #define WEEK_VMS_MAX 1000 /* the replay of a larger cluster would delay the command by minutes */
 #define DAYS_IN_YEAR 365
 
-/* Scales the present load of each VM to the cluster's usual load, in the samples that have one. */
-static void apply_usual_load(struct trace *t, const json_t *week)
+/* Scales the present load of each VM to the cluster's usual load. Returns false if that is unknown
+ * for any sample. */
+static bool apply_usual_load(struct trace *t, const json_t *week, bool assumes_idle)
 {
     struct profile profile;
+    bool is_complete = true;
     milli present = 0;
     profile_init(&profile);
     profile_take(&profile, week);
     for (int v = 0; v < t->n_vms; v++)
         present = sat_add(present, known_or_zero(t->used[trace_cell(t, 0, v)]));
-    for (int s = 0; s < t->n_samples && present > 0; s++) {
+    for (int s = 0; s < t->n_samples; s++) {
         milli usual = profile_at(&profile, t->at[s]);
-        for (int v = 0; v < t->n_vms && usual != QUANTITY_UNKNOWN; v++) {
+        if (usual == QUANTITY_UNKNOWN) {
+            is_complete = false;
+            usual = assumes_idle ? 0 : present;
+        }
+        for (int v = 0; v < t->n_vms && present > 0; v++) {
             milli *used = &t->used[trace_cell(t, s, v)];
             if (*used != QUANTITY_UNKNOWN)
                 *used = sat_mul(*used, usual) / present;
         }
     }
+    return is_complete;
 }
 
 int estimate_week(const json_t *snapshot, const struct estimate_request *request, json_t **ret,
@@ -45,10 +52,11 @@ int estimate_week(const json_t *snapshot, const struct estimate_request *request
     t->is_gap = xcalloc((size_t)WEEK_SAMPLES, sizeof *t->is_gap);
     for (int v = 0; v < t->n_vms; v++)
         trace_hold_load(t, v);
-    apply_usual_load(t, json_at(snapshot, "history.week"));
+    bool is_usual = apply_usual_load(t, json_at(snapshot, "history.week"), request->assumes_idle);
     if (estimate_history(t, request, ret, err) < 0)
         return -(int)err->code;
     json_put_integer(*ret, "days", 7);
+    json_put_flag(*ret, "usual_load", is_usual);
     return 0;
 }
 

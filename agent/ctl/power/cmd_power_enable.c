@@ -12,10 +12,12 @@
 #include "agent/ctl/power/commands.h"
 #include "agent/ctl/power/enable_preview.h"
 #include "agent/ctl/power/local_disks.h"
+#include "agent/ctl/power/replacements.h"
 #include "agent/ctl/power/votes.h"
 #include "agent/ctl/power/wake_tests.h"
 #include "agent/ctl/setup/fleet.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/awake.h"
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "proto/base/clock.h"
 #include "proto/json_read.h"
@@ -38,6 +40,7 @@ static void enabling_done(struct enabling *e)
     json_decref(e->settings);
     json_decref(e->params);
     json_decref(e->pinned);
+    json_decref(e->replaced);
     json_decref(e->preferred);
     json_decref(e->disks);
     json_decref(e->night);
@@ -98,6 +101,18 @@ static int fetch_model(struct wait_loop *loop, struct err *err _unused_)
     return e->model != NULL && !enabling_lacks_drivers(e) ? WAIT_DONE : WAIT_PENDING;
 }
 
+/* The estimate is for the nights after the pause. */
+static void assume_end_of_pause(struct enabling *e)
+{
+    for (struct model_host *h = e->model->hosts; h < e->model->hosts + e->model->n_hosts; h++) {
+        if (!starts_with(or_empty(h->stays_awake), AWAKE_PAUSE_PREFIX))
+            continue;
+        e->is_paused = true;
+        h->standby_allowed = TRI_YES;
+        h->stays_awake = NULL;
+    }
+}
+
 static int fetch_cluster(struct enabling *e, struct err *err)
 {
     const struct cli *cli = e->steps.cli;
@@ -114,6 +129,8 @@ static int fetch_cluster(struct enabling *e, struct err *err)
         h->state = HOST_UP;
         h->reserve_obstacle = NULL;
     }
+    assume_end_of_pause(e);
+    power_replacements_assume_voter_wakes(e->model);
     return cli_get(cli, "/v1/status", &e->status, err);
 }
 
@@ -388,10 +405,15 @@ static bool has_tested_host(const struct enabling *e, const json_t *result)
 static int apply(const struct enabling *e, json_t *result, struct err *err)
 {
     steps_print(&e->steps, "\n");
+    if (e->is_paused && e->forecast.untested > 0)
+        return err_set(err, ERR_CONFLICT,
+                       "no host can take its wake test during a pause; run: skein power resume");
     if (e->allows_copies &&
         !steps_run(&e->steps, cmd_config,
                    json_pack("[s, s, s, s]", "config", "set", STORAGE_LOCAL_KEY, "power")))
         return err_set(err, ERR_UNAVAILABLE, "cannot set " STORAGE_LOCAL_KEY);
+    if (power_replacements_wake(&e->steps, e->replaced, err) < 0)
+        return -(int)err->code;
     if (power_issuer_hand_over(&e->steps, e->issuer, err) < 0)
         return -(int)err->code;
     if (set_voters(e, err) < 0 || test_hosts(e, result, err) < 0)
@@ -528,7 +550,9 @@ CLI_COMMAND(
                          "the cluster has %d voters; to add more, use skein config set raft.wanted",
                          e.voters_now);
     enable_preview_estimate(&e, a.typed.texts, a.voters != NULL);
+    e.replaced = power_replacements_list(e.model, json_at(e.night, "hosts"));
     _cleanup_json_ json_t *result = describe(&e, a.dry_run);
+    json_object_set(result, "replaced_sleepers", e.replaced);
     json_object_set(result, "preferred_voters", e.preferred);
     if (e.disks != NULL)
         json_object_set(result, "local_disks", e.disks);

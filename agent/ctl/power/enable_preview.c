@@ -5,6 +5,7 @@
 #include "agent/ctl/policy/estimate.h"
 #include "agent/ctl/power/local_disks.h"
 #include "planner/core/constraints/sleeping_reserve.h"
+#include "planner/core/constraints/spare_order.h"
 #include "planner/core/model/write_budget.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
@@ -69,6 +70,7 @@ void enable_preview_estimate(struct enabling *e, const char *const *typed, bool 
     const struct estimate_request request = {
         .policies = policies,
         .params = params,
+        .assumes_idle = true,
         .typed_params = (const char *const *)texts,
         .standby_watts = standby[0] != '\0' ? strtod(standby, NULL) : ENERGY_STANDBY_WATTS};
     energy_parse_price(find_setting(config, "energy.price"), &e->price);
@@ -92,14 +94,18 @@ static void print_yearly_saving(const struct enabling *e)
     double kwh = estimate_yearly_kwh(e->week);
     if (kwh <= 0)
         return;
-    steps_print(s, "With the hours in standby by day, a year saves about %.0f kWh", kwh);
+    bool is_measured = json_path_is_true(e->week, "usual_load");
+    if (is_measured)
+        steps_print(s, "With the hours in standby by day, a year saves about %.0f kWh", kwh);
+    else
+        steps_print(s, "If the days are quiet too, a year saves up to %.0f kWh", kwh);
     if (e->price.per_kwh > 0)
         steps_print(s, " (%.0f%s%s)", kwh * e->price.per_kwh,
                     e->price.currency[0] != '\0' ? " " : "", e->price.currency);
     steps_print(s, ".\n");
     _cleanup_json_ json_t *surplus = estimate_list_surplus_hosts(e->week);
     _cleanup_(freep) char *names = json_join(surplus, ", ");
-    if (json_array_size(surplus) > 0)
+    if (is_measured && json_array_size(surplus) > 0)
         steps_print(
             s,
             "At this load, the VMs never need %s. Compared with switching a host off by hand,\n"
@@ -118,22 +124,30 @@ static void print_sleepers(const struct enabling *e, const json_t *hosts)
     steps_print(&e->steps, ".\n");
 }
 
+static const char *describe_load(const json_t *night)
+{
+    if (json_path_is_true(night, "idle_load"))
+        return "in a quiet night";
+    return json_path_is_true(night, "usual_load") ? "at the usual night load"
+                                                  : "at the present load";
+}
+
 static void print_saving(const struct enabling *e)
 {
     const struct steps *s = &e->steps;
     const json_t *hosts = json_at(e->night, "hosts");
-    const char *load = json_path_is_true(e->night, "usual_load") ? "usual night" : "present";
+    const char *load = describe_load(e->night);
     if (e->night == NULL)
         return;
     if (json_array_size(hosts) == 0) {
-        steps_print(s, "Expected saving at the %s load: none.\n", load);
+        steps_print(s, "Expected saving %s: none.\n", load);
         if (json_path_is_true(e->night, "too_short"))
             steps_print(s, "This night is too short, because no host is emptied within last_start "
                            "(default: 90 minutes) of its end.\n");
         return;
     }
     print_sleepers(e, hosts);
-    steps_print(s, "Expected saving at the %s load: %lld W, or %.1f kWh each night", load,
+    steps_print(s, "Expected saving %s: %lld W, or %.1f kWh each night", load,
                 (long long)number_at(e->night, "watts"),
                 json_number_value(json_at(e->night, "kwh")));
     if (json_path_is_true(e->night, "assumed"))
@@ -141,6 +155,9 @@ static void print_saving(const struct enabling *e)
                     ENERGY_ASSUMED_IDLE_WATTS);
     steps_print(s, ".\n");
     print_yearly_saving(e);
+    if (json_path_is_true(e->night, "idle_load"))
+        steps_print(s, "Skein has not measured a night yet, so repeat the command tomorrow for a "
+                       "better estimate.\n");
 }
 
 /* Without protected VMs, nothing restarts, so a sleeping reserve has no price. */
@@ -178,11 +195,29 @@ static void offer_copies(const struct enabling *e)
                 text);
 }
 
+static void print_ignored_preferences(const struct enabling *e)
+{
+    const struct model *m = e->model;
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
+        if (e->night == NULL || !spare_order_host_is_chosen(h))
+            continue;
+        bool is_explained = json_object_get(e->pinned, h->name) != NULL;
+        if (!is_explained && !json_list_contains(json_at(e->night, "hosts"), h->name))
+            steps_print(&e->steps,
+                        "%s stays awake despite standby=prefer; for the reason, run: %s\n", h->name,
+                        SHELL("skein why %s", h->name));
+    }
+}
+
 void enable_preview_print_estimate(const struct enabling *e)
 {
     JSON_EACH_MEMBER (host, reason, e->pinned)
         steps_print(&e->steps, "%s stays awake, because %s\n", host, json_string_value(reason));
     print_saving(e);
+    print_ignored_preferences(e);
+    if (e->is_paused)
+        steps_print(&e->steps,
+                    "Power saving is paused. To end the pause, run: skein power resume\n");
     _cleanup_(freep) char *veto = standby_fetch_policy_veto(e->steps.cli);
     if (veto != NULL)
         steps_print(&e->steps, "The estimate ignores other policies. At present, %s.\n", veto);
@@ -261,6 +296,13 @@ static void print_copies(const struct enabling *e)
         steps_print(&e->steps, "skein copies --prepare\n");
 }
 
+static void print_wake_ups(const struct enabling *e)
+{
+    JSON_EACH_MEMBER (sleeper, preferred, e->replaced)
+        steps_print(&e->steps, "  - Wake %s, so that %s can sleep in its place.\n", sleeper,
+                    json_string_value(preferred));
+}
+
 static void print_tests(const struct enabling *e)
 {
     long long migrations = enabling_scale_to_all_tests(e, e->previewed.migrations);
@@ -301,6 +343,7 @@ void enable_preview_print_changes(const struct enabling *e)
     print_votes(e);
     print_reserve(e);
     print_copies(e);
+    print_wake_ups(e);
     print_tests(e);
     print_schedule(e);
     if (e->forecast.untested > 0 && e->steps.needs_approver)

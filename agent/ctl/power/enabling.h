@@ -22,12 +22,14 @@ struct enabling {
     json_t *preferred;     /* from power_votes_choose() */
     struct power_issuer_move issuer;
     bool is_automatic; /* the policy already is */
+    bool is_paused;    /* `model` shows the hosts as they are after the pause */
     struct power_forecast forecast;
     json_t *night; /* from estimate_night(); NULL if that has failed */
     json_t *week;  /* from estimate_week(); likewise */
     struct energy_price price;
-    bool lacks_bmcs; /* no host could enter standby without further BMCs, which `night` assumes */
-    json_t *pinned;  /* {HOST: why it cannot be emptied} */
+    bool lacks_bmcs;  /* no host could enter standby without further BMCs, which `night` assumes */
+    json_t *pinned;   /* {HOST: why it cannot be emptied} */
+    json_t *replaced; /* {HOST in standby: the preferred host that should sleep in its place} */
     struct wake_test_preview previewed; /* the sum over n_previewed hosts */
     int n_previewed;
 };

@@ -81,7 +81,15 @@ check "none has failed" fails wake_has_failed
 check "power saving is paused" skein power pause --for 1h $(as admin)
 check "the status blames the pause" wait_until 30 hv3_in_status '.stays_awake // "" | test("paused until")'
 check "so does skein why" prints "paused until" skein why hv3
+check "and skein vm holds" prints "paused until" skein vm holds
+check "the estimate is for the time after the pause" prints "can sleep at night: hv3" skein power enable --dry-run
 
 check "an interrupted wake test leaves the voter drained" skein drain --yes --reason "wake test for power saving" hv3 $(as admin)
 check "the pause ends" skein power resume $(as admin)
 check "skein power enable resumes that test" prints "Restoring" enable_saving
+
+check "the voter enters standby once more" wait_until 120 send_to_standby
+check "the user prefers another host" skein host tag hv2 standby=prefer $(as admin)
+check "the status says how to apply that" wait_until 20 prints "For hv2, let it sleep instead" skein power status
+check "skein power enable exchanges the two" prints "Wake hv3, so that hv2 can sleep" enable_saving
+check "the preferred host enters standby" wait_until 120 eval 'world | jq -e "[.hosts[].power] | .[1] == \"standby\" and .[2] != \"standby\""'

@@ -26,9 +26,27 @@ static void a_tested_host_that_is_only_busy_gets_no_vote(void **state _unused_)
     assert_true(gets_a_vote(TRI_UNKNOWN));
 }
 
+static void the_host_that_a_user_has_chosen_loses_its_vote(void **state _unused_)
+{
+    static const char text[] = "{\"schema\": \"skein.snapshot/1\", \"vms\": [], \"hosts\": ["
+                               "{\"name\": \"hv1\", \"state\": \"up\", \"voter\": true},"
+                               "{\"name\": \"hv2\", \"state\": \"up\", \"voter\": true, \"tags\": "
+                               "{\"standby\": \"prefer\"}},"
+                               "{\"name\": \"hv3\", \"state\": \"up\", \"voter\": true},"
+                               "{\"name\": \"hv4\", \"state\": \"up\", \"voter\": false}]}";
+    _cleanup_(model_freep) struct model *m = NULL;
+    struct err err;
+    assert_ok(model_parse(text, strlen(text), &m, &err), &err);
+    installed_assume(m, &(struct installation){.voters = 3, .adds_bmcs = true});
+    assert_int_equal(m->hosts[1].voter, TRI_NO);
+    assert_int_equal(m->hosts[3].voter, TRI_YES);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_tested_host_that_is_only_busy_gets_no_vote)};
+        cmocka_unit_test(a_tested_host_that_is_only_busy_gets_no_vote),
+        cmocka_unit_test(the_host_that_a_user_has_chosen_loses_its_vote),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,62 @@
+#include "agent/ctl/power/replacements.h"
+
+#include "agent/ctl/common/dispatch.h"
+#include "planner/core/constraints/spare_order.h"
+#include "proto/base/shell.h"
+#include "proto/base/texts.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
+
+static bool may_be_woken(const struct model_host *h)
+{
+    return h->state == HOST_STANDBY && !text_is(model_tag(&h->tags, "standby"), "keep");
+}
+
+void power_replacements_assume_voter_wakes(struct model *m)
+{
+    bool has_sleeping_voter = false;
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
+        if (h->voter == TRI_YES && may_be_woken(h))
+            has_sleeping_voter = true;
+    if (!has_sleeping_voter)
+        return;
+    for (struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
+        if (h->voter == TRI_YES && h->state == HOST_UP && spare_order_host_is_chosen(h))
+            h->reserve_obstacle = NULL;
+}
+
+static const char *find_replaced(const struct model *m, const json_t *sleepers, const json_t *taken)
+{
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
+        if (!may_be_woken(h) || spare_order_host_is_chosen(h))
+            continue;
+        if (!json_list_contains(sleepers, h->name) && json_object_get(taken, h->name) == NULL)
+            return h->name;
+    }
+    return NULL;
+}
+
+json_t *power_replacements_list(const struct model *m, const json_t *sleepers)
+{
+    json_t *replaced = json_object();
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
+        if (h->state != HOST_UP || !spare_order_host_is_chosen(h))
+            continue;
+        const char *sleeper = find_replaced(m, sleepers, replaced);
+        if (sleeper != NULL && json_list_contains(sleepers, h->name))
+            json_put_string(replaced, sleeper, h->name);
+    }
+    return replaced;
+}
+
+int power_replacements_wake(const struct steps *s, const json_t *replaced, struct err *err)
+{
+    JSON_EACH_MEMBER (host, preferred, replaced) {
+        steps_print(s, "==> Waking %s%s\n", host,
+                    s->needs_approver ? " (needs an approver; see: skein plan list)" : "");
+        if (!steps_run(s, cmd_host_wake, json_pack("[s, s, s]", "wake", "--wait", host)))
+            return err_set(err, ERR_UNAVAILABLE, "%s did not wake; to find the cause, run: %s",
+                           host, SHELL("skein bmc check %s", host));
+    }
+    return 0;
+}
