@@ -54,6 +54,14 @@ check "and says why hv3 gets less" preview_has '.below_share | any(.host == "hv3
 check "hv3 is cordoned" terminal 'skein host cordon hv3'
 check "the spread names that obstacle" wait_until 10 prints "hv3 stays below its share" skein vm spread --dry-run
 check "hv3 is in service again" terminal 'skein host uncordon hv3'
+as_user tee "$SIM_FOLDER/shun.lua" >/dev/null <<'END'
+local P = policy { name = "shun", api = 2 }
+function P.prefer(c, vm, host) return host.name ~= "hv3" end
+return P
+END
+check "a policy prefers the other hosts" terminal "skein policy manual --yes '$SIM_FOLDER/shun.lua'"
+check "the spread names that too" wait_until 10 preview_has 'any(.below_share[]; .host == "hv3" and (.message | test("policies prefer")))'
+check "the policy is switched off" terminal 'skein policy off --yes shun'
 check "and gets its share" wait_until 10 preview_has '.below_share == [] and (.moves | length) == 2'
 check "a migration without a copy names the whole command" prints "skein migrate --copy-storage mail hv3" fails terminal 'skein migrate mail hv3 2>&1'
 check "a reserve that is impossible names its option" prints "omit --n-plus" fails terminal 'skein roll start --program patch --n-plus 2 2>&1'
