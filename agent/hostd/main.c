@@ -192,6 +192,10 @@ static int run(bool prepares, struct err *err)
     if (begin_session(session, err) < 0)
         return -(int)err->code;
     serve(listener, session);
+    signal(SIGTERM, SIG_IGN); /* systemd stops this unit right after the agent's */
+    close(listener);
+    if (hostd.guard.hv->ops->end_uploads != NULL)
+        hostd.guard.hv->ops->end_uploads(hostd.guard.hv);
     _exit(0); /* exit() would run library destructors while other threads still use them */
 }
 

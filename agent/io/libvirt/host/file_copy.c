@@ -13,6 +13,7 @@
 
 #define HOLE_RECEIVED (-3)          /* from virStreamRecvFlags() */
 #define BURST_NS INT64_C(100000000) /* a limited copy may catch up on this much idle time */
+#define END_UPLOADS_MS 3000 /* also lets the destination write what a stuck upload has sent */
 
 /* libvirt refreshes the pool after each upload, which opens every volume of a volume group and
  * fails if one is being removed. An upload to a logical volume therefore spans several windows, all
@@ -83,6 +84,28 @@ static void set_copying(const struct file_copy *c, bool is_copying)
     if (m != NULL)
         m->files.is_copying = is_copying;
     pthread_mutex_unlock(&c->lv->lock);
+}
+
+/* Returns true if a migration is copying files, or has not ended since. Requires the lock. */
+static bool cancel_uploads(struct libvirt *lv)
+{
+    bool found = false;
+    for (struct libvirt_move *m = lv->moves; m != NULL; m = m->next) {
+        m->cancelled = m->cancelled || m->files.is_copying || m->files.is_comparing;
+        found = found || m->cancelled;
+    }
+    return found;
+}
+
+void file_copy_end_uploads(struct hypervisor *hv)
+{
+    struct libvirt *lv = (struct libvirt *)hv;
+    msec end = clock_mono() + END_UPLOADS_MS;
+    const struct timespec until = {.tv_sec = end / 1000, .tv_nsec = end % 1000 * 1000000};
+    pthread_mutex_lock(&lv->lock);
+    while (cancel_uploads(lv) && pthread_cond_timedwait(&lv->cond, &lv->lock, &until) == 0)
+        ;
+    pthread_mutex_unlock(&lv->lock);
 }
 
 bool file_copy_get_progress(struct libvirt *lv, const char *uuid, struct hv_progress *ret)

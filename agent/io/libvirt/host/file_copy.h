@@ -57,6 +57,10 @@ int file_copy_send(const struct file_copy *c, virStreamPtr stream, const char *d
 /* Returns true and fills *ret if the VM's migration is copying files. */
 bool file_copy_get_progress(struct libvirt *lv, const char *uuid, struct hv_progress *ret);
 
+/* Cancels all copies, and waits a few seconds for their streams to end. libvirtd 11.3 can deadlock
+ * if a connection closes while it still has data of that connection's stream to write. */
+void file_copy_end_uploads(struct hypervisor *hv);
+
 /* Changes the bandwidth limit of the VM's copies. 0 removes the limit. */
 void file_copy_set_bandwidth(struct libvirt *lv, const char *uuid, uint32_t mib_s);
 
