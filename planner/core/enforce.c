@@ -9,6 +9,7 @@
 #include "planner/core/refine/wrongs.h"
 #include "planner/core/repair_room.h"
 #include "planner/core/solve.h"
+#include "planner/core/wake.h"
 #include "proto/base/util.h"
 
 /* Pairs of VMs and hosts that are compared for one move. */
@@ -203,13 +204,19 @@ static bool is_wish_unmet(const struct solve *x, int rule)
     return false;
 }
 
-static void say_what_holds(struct solve *x)
+int64_t solve_count_broken_should_rules(const struct solve *x)
 {
     int64_t left = 0;
     for (int i = 0; i < x->s->in->n_rules; i++)
         left += !x->s->in->rules[i].hard && x->s->violations[i] > 0;
     for (int i = 0; i < x->l->m->n_rules; i++)
         left += is_wish_unmet(x, i);
+    return left;
+}
+
+static void say_what_holds(struct solve *x)
+{
+    int64_t left = solve_count_broken_should_rules(x);
     if (x->l->m->n_rules == 0)
         snprintf(x->reason, sizeof x->reason, "there are no rules; `skein rule add` makes one");
     else if (left == 0)
@@ -217,8 +224,9 @@ static void say_what_holds(struct solve *x)
     else
         snprintf(x->reason, sizeof x->reason,
                  "every must rule holds; of the should rules %" PRId64
-                 " cannot be kept better by moves that are worth it",
-                 left);
+                 " cannot be kept better by moves that are worth it%s",
+                 left,
+                 wake_any_host_may_be_woken(x->l->m) ? ", and a should rule wakes no host" : "");
 }
 
 /* The name of a violated should rule about the VM, or NULL. */

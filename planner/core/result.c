@@ -178,6 +178,7 @@ void result_measure_after(const struct solve *x, struct planner_result *r)
 {
     r->cost_after = x->s->cost;
     r->violations_after = violations(x);
+    r->broken_should_rules = solve_count_broken_should_rules(x);
     r->imbalance_after = imbalance(x->l, x->s);
     r->hosts_used_after = hosts_used(x->s);
     forecast(x->l, x->s, r->after);

@@ -82,6 +82,8 @@ bool solve_out_of_effort(struct solve *x);
 /* What the problem allows beside those made; INT64_MAX: no bound. */
 int64_t solve_moves_left(const struct solve *x);
 
+int64_t solve_count_broken_should_rules(const struct solve *x);
+
 /* May vm's block move, too, with no more moves than the problem allows? If not, refuses it where
  * asked. */
 bool solve_may_move(const struct solve *x, int vm);

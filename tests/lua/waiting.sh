@@ -43,4 +43,20 @@ is good "$moves" "busy0>hv6"
 balance_with poor vm03 hv6
 is poor .body.steps "$(get even .body.steps)"
 is poor .body.effort "$(get even .body.effort)"
+
+# A waiting repair is kept only if it repairs a rule that exists now.
+repair_with() { # NAME VM
+    edit uneven "$1" "[.vms[] | select(.host == \"hv1\").uuid] as \$vms
+        | .rules = [{name: \"apart\", type: \"anti-affinity\", must: false, vms: \$vms[:2]}]
+        | .decision_state = {waiting: [{policy: \"enforce_rules\", moves: [{vm: \$vms[$2], to: \"hv5\"}]}]}"
+    make "$1" "$policies/enforce_rules.lua" "$tmp/$1.snapshot"
+}
+moved_uuids='[.body.steps[].actions[].uuid] | join(" ")'
+on_hv1() { jq -r "[.vms[] | select(.host == \"hv1\").uuid][$1]" "$snapshots/uneven.json"; }
+for vm in 0 1; do
+    repair_with useful $vm
+    is useful "$moved_uuids" "$(on_hv1 $vm)"
+done
+repair_with useless 2
+is useless "$moved_uuids | contains(\"$(on_hv1 2)\")" false
 exit $failed

@@ -276,6 +276,7 @@ struct planner_result {
     int64_t saved, spent; /* the benefit and the cost of the moves, in cost units (result.c) */
     bool limited;         /* max_moves left something out */
     int64_t violations_before, violations_after; /* of must rules */
+    int64_t broken_should_rules;                 /* after the plan */
     int64_t n_plus;         /* hosts whose loss was to stay survivable after each step ... */
     int64_t n_plus_kept;    /* ... and of how many it does: no more than at the start */
     int64_t relief_missing; /* relieve: how much could not leave, over all sources */

@@ -58,7 +58,9 @@ bool waiting_is_as_good(const struct evaluation *e, const struct planner_problem
     case PLANNER_BALANCE:
         return old->imbalance_after <= sat_add(new->imbalance_after, 2000);
     case PLANNER_ENFORCE:
-        return old->violations_after <= new->violations_after && old->n_actions <= new->n_actions;
+        return old->violations_after <= new->violations_after &&
+               old->broken_should_rules <= new->broken_should_rules &&
+               old->n_actions <= new->n_actions;
     case PLANNER_SECURE:
         return old->n_actions <= new->n_actions;
     case PLANNER_RESTART:
