@@ -52,6 +52,7 @@ static const char help[] =
     "exit status: 0 success, 1 failure (the cause is printed), 2 usage error\n";
 
 static struct hostd hostd = {.config_path = "/etc/skein/agent.conf"};
+static volatile sig_atomic_t agent_session;
 
 /* Creates the listening socket, to which only the agent's user may connect, not its group. */
 static int listen_for(const struct passwd *user, struct err *err)
@@ -113,6 +114,14 @@ static void accept_call(int listener)
     if (pthread_create(&thread, &attr, serve_connection, (void *)(intptr_t)fd) != 0)
         close(fd);
     pthread_attr_destroy(&attr);
+}
+
+/* Lets serve() return, so that SIGTERM cuts off no upload. */
+static void end_session(int number _unused_)
+{
+    int saved = errno;
+    shutdown(agent_session, SHUT_RD);
+    errno = saved;
 }
 
 /* Serves requests until the agent exits. Periodic cleanup runs only when a request arrives. */
@@ -191,8 +200,9 @@ static int run(bool prepares, struct err *err)
     int session = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
     if (begin_session(session, err) < 0)
         return -(int)err->code;
+    agent_session = session;
+    signal(SIGTERM, end_session);
     serve(listener, session);
-    signal(SIGTERM, SIG_IGN); /* systemd stops this unit right after the agent's */
     close(listener);
     if (hostd.guard.hv->ops->end_uploads != NULL)
         hostd.guard.hv->ops->end_uploads(hostd.guard.hv);

@@ -55,7 +55,8 @@ hostd_start() {
         ln -sf "$1/bin/skein-hostd" /run/skein-hostd.program
         /run/skein-hostd.program --prepare
         if [ -e /run/hostd.pid ]; then
-            kill -9 "$(cat /run/hostd.pid)" 2>/dev/null || : # it may be of another build
+            # It may be of another build. Like systemd, continue it in case it is stopped.
+            for signal in TERM CONT; do kill -$signal "$(cat /run/hostd.pid)" 2>/dev/null || :; done
             exit
         fi
         setsid sh -c "while sleep 0.05; do $2 /run/skein-hostd.program & echo \$! >/run/hostd.pid; wait; done" \
