@@ -20,6 +20,7 @@ struct relay {
     int remote, listener, local;
     gnutls_certificate_credentials_t credentials;
     gnutls_session_t session;
+    size_t unsent; /* bytes of the client's current message */
 };
 
 static void relay_free(struct relay *r)
@@ -137,9 +138,18 @@ static bool has_client_closed(const struct relay *r)
 /* Each of these returns false if the relay must end. libvirt reads while it writes, at both ends,
  * so a blocking write cannot deadlock. The client's keepalive detects a server that hangs. */
 
-static bool forward_to_server(const struct relay *r, char *buffer)
+/* A TLS record must end with its message. libvirtd polls only the socket, so it would overlook a
+ * second message of that record until the next keepalive arrives. */
+static bool forward_to_server(struct relay *r, char *buffer)
 {
-    ssize_t length = read(r->local, buffer, BUFFER_BYTES);
+    if (r->unsent == 0) {
+        uint32_t prefix; /* the length of the message, including these bytes */
+        if (recv(r->local, &prefix, sizeof prefix, MSG_PEEK | MSG_WAITALL) != sizeof prefix)
+            return false;
+        r->unsent = ntohl(prefix);
+    }
+    ssize_t length = read(r->local, buffer, MIN(r->unsent, BUFFER_BYTES));
+    r->unsent -= (size_t)MAX(length, (ssize_t)0);
     for (ssize_t done = 0; done < length;) {
         ssize_t n = gnutls_record_send(r->session, buffer + done, (size_t)(length - done));
         if (n >= 0)

@@ -17,6 +17,7 @@ struct server {
     struct pki_pair pair;
     char verdict;
     int fd;
+    int n_records; /* that it has received */
     pthread_t thread;
 };
 
@@ -35,8 +36,10 @@ static void *serve(void *arg)
     gnutls_transport_set_int(session, s->fd);
     if (gnutls_handshake(session) == 0) {
         gnutls_record_send(session, &s->verdict, 1);
-        for (ssize_t n; (n = gnutls_record_recv(session, buffer, sizeof buffer)) > 0;)
+        for (ssize_t n; (n = gnutls_record_recv(session, buffer, sizeof buffer)) > 0;) {
+            s->n_records++;
             gnutls_record_send(session, buffer, (size_t)n);
+        }
     }
     gnutls_deinit(session);
     gnutls_certificate_free_credentials(credentials);
@@ -96,18 +99,19 @@ static int start(struct server *s, const char *host, char **ret_socket)
     return relay_start(ends[1], host, s->world.directory, ret_socket, &err);
 }
 
-/* Returns true if a text that is sent through the relay comes back. */
+/* Returns true if two messages that are sent through the relay at once come back. */
 static bool echoes(const char *name)
 {
-    char answer[4];
+    static const char messages[16] = "\0\0\0\10ping\0\0\0\10pong";
+    char answer[sizeof messages];
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     memcpy(address.sun_path + 1, name + 1, strlen(name));
     _cleanup_(closep) int fd = socket(AF_UNIX, SOCK_STREAM, 0);
     if (connect(fd, (struct sockaddr *)&address, sizeof address) < 0)
         return false;
-    send(fd, "ping", sizeof answer, MSG_NOSIGNAL);
+    send(fd, messages, sizeof answer, MSG_NOSIGNAL);
     return recv(fd, answer, sizeof answer, MSG_WAITALL) == sizeof answer &&
-           memcmp(answer, "ping", sizeof answer) == 0;
+           memcmp(answer, messages, sizeof answer) == 0;
 }
 
 static void only_this_process_reaches_the_server(void **state _unused_)
@@ -124,6 +128,17 @@ static void only_this_process_reaches_the_server(void **state _unused_)
     assert_int_equal(status, 0);
     assert_true(echoes(name));
     server_done(&s);
+}
+
+static void each_message_has_its_own_record(void **state _unused_)
+{
+    struct server s;
+    _cleanup_(freep) char *name = NULL;
+    server_init(&s);
+    assert_int_equal(start(&s, "hv2", &name), 0);
+    assert_true(echoes(name));
+    server_done(&s);
+    assert_int_equal(s.n_records, 2);
 }
 
 static void another_host_is_refused(void **state _unused_)
@@ -161,6 +176,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_this_process_reaches_the_server),
+        cmocka_unit_test(each_message_has_its_own_record),
         cmocka_unit_test(another_host_is_refused),
         cmocka_unit_test(a_revoked_server_is_refused),
         cmocka_unit_test(a_refusal_by_the_server_is_an_error),
