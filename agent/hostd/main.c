@@ -201,7 +201,8 @@ static int run(bool prepares, struct err *err)
     if (begin_session(session, err) < 0)
         return -(int)err->code;
     agent_session = session;
-    signal(SIGTERM, end_session);
+    sigaction(SIGTERM, &(struct sigaction){.sa_handler = end_session, .sa_flags = SA_RESTART},
+              NULL);
     serve(listener, session);
     close(listener);
     if (hostd.guard.hv->ops->end_uploads != NULL)
