@@ -88,7 +88,7 @@ fleet ".vms[0] += $local_disk"' | .storage_local = "power"'
 says "declare copy_storage = true in the policy" plan make "${on[@]}" --policy p.lua
 
 # ---- time zones
-says "the time zone 'Europe/Berln' is not known" policy check "${on[@]}" --param zone=Europe/Berln office_hours
+says "parameter 'zone': zone 'Europe/Berln' is not known" policy check "${on[@]}" --param zone=Europe/Berln office_hours
 write 'function P.plan(c) if c.hosts[9] then print(c:date(c.params.at)) end end' 'params = { at = { type = "string", default = "" } }'
 says "the time zone 'CEST' is not known" policy check "${on[@]}" --param at=CEST p.lua
 write 'function P.plan(c) if c.hosts[9] then print(c:during("08-18", "Asia/Tokio")) end end'
