@@ -47,7 +47,7 @@ static void work_drop(void *arg)
 /* ---- in the thread ---- */
 
 /* Sets *ret to the new text of a file with lists, and leaves it NULL if the file is up to date or
- * nobody reads it. While the other CAs' file is unusable, their last lists stay. */
+ * its directory is missing. While the other CAs' file is unusable, their last lists stay. */
 static int compose(const char *path, const char *ours, char **ret, struct err *err)
 {
     const char *slash = strrchr(path, '/');
