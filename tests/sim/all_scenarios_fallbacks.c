@@ -164,6 +164,21 @@ static void restore_names_each_obstacle(struct sim *s)
     EXPECT(s, strstr(message, "vm1 is held") != NULL && strstr(message, "rule sample") != NULL);
 }
 
+/* The second VM stays without an action, so the drain policy is evaluated again and again. */
+static void fallback_is_planned_once(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:[{s:s, s:s, s:s}]}", "type", "drain", "hosts",
+                                    "hv4", "fallbacks", "vm", s->vm_names[0], "uuid", s->uuids[0],
+                                    "fallback", "shutdown")));
+    EXPECT_WITHIN(s, MINUTE, has_open_plan(s));
+    run_for(s, MINUTE);
+    int n_open = 0;
+    FOR_EACH_PLAN (p, s->witness)
+        n_open += all_plan_is_open(p);
+    EXPECT(s, n_open == 1);
+    EXPECT_WITHIN(s, 10 * MINUTE, ha_running_on(s, 0) < 0);
+}
+
 static void pin_vms_and_require_approvers(struct sim *s)
 {
     pin_vms(s);
@@ -183,6 +198,12 @@ static void give_vm_local_disk(struct sim *s)
 static void open_window_later(struct sim *s)
 {
     all_set_gates(s, json_pack("[{s:s, s:[s]}]", "name", "night", "windows", "22:06-21:59"));
+}
+
+static void pin_vms_and_open_window_later(struct sim *s)
+{
+    pin_vms(s);
+    open_window_later(s);
 }
 
 /* The standby does not wait for the window. */
@@ -229,5 +250,7 @@ const struct all_scenario all_fallback_scenarios[] = {
      .arrange = pin_vms_and_require_approvers},
     {"restore-names-each-obstacle", 3, "", "11", .play = restore_names_each_obstacle,
      .arrange = pin_vms},
+    {"fallback-is-planned-once", 4, "", "44", .play = fallback_is_planned_once,
+     .arrange = pin_vms_and_open_window_later},
     {0},
 };

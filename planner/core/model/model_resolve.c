@@ -385,8 +385,10 @@ static int resolve_rules(struct parser *p, const struct name_index *names)
     rule_groups_expand(p);
     for (int i = 0; i < m->n_rules; i++) {
         const struct model_rule *r = &m->rules[i];
+        /* Another plan's claim also forbids a shutdown, so no other rule may hide it. */
+        bool is_claim = starts_with(r->name, MODEL_CLAIM);
         for (int k = 0; r->must && r->type == RULE_KEEP && k < r->n_vms; k++)
-            if (m->vms[r->vms[k]].keep_rule == MODEL_NONE)
+            if (is_claim || m->vms[r->vms[k]].keep_rule == MODEL_NONE)
                 m->vms[r->vms[k]].keep_rule = i;
     }
     return 0;

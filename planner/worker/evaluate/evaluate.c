@@ -357,6 +357,10 @@ static enum plan_action_type fallback_of(const struct evaluation *e,
     if (host == NULL || vm->manager != NULL || vm->state != VM_RUNNING ||
         host->state != HOST_DRAINING)
         return PLAN_MIGRATE;
+    /* The refusal names a lasting obstacle first, even if a plan already takes care of the VM. */
+    if (vm->keep_rule != MODEL_NONE &&
+        starts_with(e->model->rules[vm->keep_rule].name, MODEL_CLAIM))
+        return PLAN_MIGRATE;
     const char *ordered = vm->drain_fallback != NULL ? vm->drain_fallback : host->drain_fallback;
     if (!drain_fallback_stops(ordered))
         return PLAN_MIGRATE;
