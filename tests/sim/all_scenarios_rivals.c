@@ -90,6 +90,45 @@ static void refused_migrations_wait_once(struct sim *s)
     EXPECT_WITHIN(s, 30000, !has_open_plan(s));
 }
 
+/* Starts a user's migration to hv2, which takes that host's only slot for at least a minute. */
+static void take_slot_of_hv2(struct sim *s, int vm)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s}}", "type", "config-set", "values",
+                                    "limits.inflow_per_host", "1")));
+    s->all->longest_migration = 4 * MINUTE;
+    request_migration(s, vm, HV2);
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV2) == 1);
+    s->all->longest_migration = 10000;
+}
+
+static void failed_source_frees_slot(struct sim *s)
+{
+    take_slot_of_hv2(s, 0);
+    cordon_all_but(s, HV2, HV5);
+    send_for_hosts(s, "drain", HV5);
+    EXPECT_WITHIN(s, 30000, has_progress(s, "drain hv5", "concurrency"));
+    ha_power_off(s, &s->hosts[HV4], 3 * MINUTE);
+    EXPECT_WITHIN(s, 20000, s->migrations[1].active);
+}
+
+/* The drain needs the slot of hv2 and the link at once, and would never get both otherwise. */
+static void drain_claims_link(struct sim *s)
+{
+    take_slot_of_hv2(s, 0);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s, s:s, s:[s], s:[s]}}", "type", "rule-add", "rule",
+                                    "name", "sample", "type", "run-on", "vms", s->uuids[1], "hosts",
+                                    "hv2")));
+    EXPECT(s, all_send(s, json_pack("{s:s, s:s, s:s, s:[s, s], s:[s, s, s, s]}", "type",
+                                    "site-drain", "site", "a", "to_site", "b", "hosts", "hv5",
+                                    "hv6", "to_hosts", "hv1", "hv2", "hv3", "hv4")));
+    run_for(s, 10000);
+    request_migration(s, 2, HV6);
+    run_for(s, 15000);
+    EXPECT(s, s->migrations[0].active && ha_running_on(s, 2) == HV3 && !s->migrations[2].active);
+    world_abort_migration(s, 0);
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 1) == HV2);
+}
+
 /* More than two slots would not shorten a step then. */
 static void slow_links(struct sim *s)
 {
@@ -113,5 +152,7 @@ const struct all_scenario all_rival_scenarios[] = {
     {"drain-passes-window-of-other-host", 4, "", "14", .play = drain_passes_window_of_other_host,
      .arrange = close_window_of_first_host},
     {"refused-migrations-wait-once", 4, "", "44444", .play = refused_migrations_wait_once},
+    {"failed-source-frees-slot", 5, "", "45", .play = failed_source_frees_slot},
+    {"drain-claims-link", 6, "sites", "453", .play = drain_claims_link},
     {0},
 };

@@ -78,7 +78,8 @@ static bool lacks_slot(const struct sim *s, struct question q)
            are_full(in, conf->limit_inflow);
 }
 
-/* docs/concepts/plans.md, "Competing plans": urgent work gets the next slot on its hosts. */
+/* docs/concepts/plans.md, "Competing plans": urgent work gets the next slot on its hosts and link.
+ */
 static bool yields_slot(const struct sim *s, struct question q)
 {
     for (struct running_cursor at = {0}; state_next_running_item(s->witness, &at);) {
@@ -88,7 +89,9 @@ static bool yields_slot(const struct sim *s, struct question q)
         if (all_get_priority(at.plan->body) <= q.priority || m->step != plan_step(at.plan))
             continue;
         bool shares_host = text_is(m->from, q.wanted->from) || text_is(m->to, q.wanted->to);
-        if (shares_host && lacks_slot(s, (struct question){m, q.priority, q.counts_every_permit}))
+        bool shares_link = crosses_sites(s, m) && crosses_sites(s, q.wanted);
+        if ((shares_host || shares_link) &&
+            lacks_slot(s, (struct question){m, q.priority, q.counts_every_permit}))
             return true;
     }
     return false;

@@ -314,7 +314,7 @@ static void note_permit(const struct drive *v)
     if (strcmp(r->permit, v->i->permit->id) == 0)
         return;
     snprintf(r->permit, sizeof r->permit, "%s", v->i->permit->id);
-    r->not_started = r->lost = r->stop = r->has_arrived = false;
+    r->not_started = r->lost = r->stop = r->has_arrived = r->was_incoming = false;
     r->err = (struct err){0};
     r->n_asked = 0;
     memset(r->asked, 0, sizeof r->asked);
@@ -425,6 +425,7 @@ static void drive_live(const struct drive *v)
     note_permit(v);
     note_transient(v);
     evidence_note_arrival(v);
+    v->run->has_left_link = evidence_has_left_link(v);
     if (wake_is_forbidden(v) || waker_has_failed(v) || policy_wake_is_overdue(v))
         return;
     if (restart_has_failed(v) || settle(v))

@@ -44,6 +44,8 @@ struct run {
     struct side from, to;
     bool transient;       /* its source, when the VM was last there, had no definition of it */
     bool has_arrived;     /* the destination has reported the VM as running and defined */
+    bool was_incoming;    /* the destination has reported the VM as incoming */
+    bool has_left_link;   /* the outcome is unknown, but a host has shown that no data flows */
     int agreed;           /* what both sides show: Skein__ActionState, or -1 */
     msec agreed_since;    /* mono */
     int astray;           /* pending: where the VM is instead; enum vm_place */
@@ -90,6 +92,7 @@ struct driver {
     size_t n_validations, cap_validations;
     /* {HOST: the priority of a migration that waits for the host's next slot in this tick} */
     json_t *full_sources, *full_destinations;
+    json_t *full_links;           /* the same for the links between sites, by driver_name_link() */
     uint64_t ticks;               /* counts the calls of leader_tick() */
     uint64_t constraints_version; /* counts the changes that outdate a validation in progress */
     unsigned slot_priority; /* in this tick, only work of this priority or better takes a slot */
@@ -195,6 +198,8 @@ void driver_start_next_migration(struct driver *driver, struct step *s, const st
 bool driver_shares_shaper(const struct plan_move *a, const struct plan_move *b);
 /* False while the migration has to wait for its turn on a link with a budget. */
 bool driver_link_has_room(const struct drive *v);
+/* Returns a name, which the caller frees, or NULL unless the migration takes turns on a link. */
+char *driver_name_link(const struct drive *v);
 /* May the migration start, as far as sites are concerned? ERR_UNAVAILABLE: it has to wait. */
 int driver_check_link(const struct drive *v, const Skein__VmDetail *vm, struct err *err);
 

@@ -128,6 +128,29 @@ void evidence_note_arrival(const struct drive *v)
         return;
     if (vm->state == SKEIN__VM_STATE__VM_RUNNING && vm->persistent && !vm->carried)
         v->run->has_arrived = true;
+    if (vm->state == SKEIN__VM_STATE__VM_INCOMING)
+        v->run->was_incoming = true;
+}
+
+bool evidence_has_left_link(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    const Skein__VmDetail *vm = NULL;
+    if (m->type != PLAN_MIGRATE || plan_item_state(v->i) != SKEIN__ACTION_STATE__ACTION_UNKNOWN)
+        return false;
+    if (v->run->has_arrived && !migrate_is_postcopy(m->how.mode))
+        return true;
+    /* Before the VM is incoming, its absence proves nothing, because its disks may go first. */
+    enum tri is_there =
+        reports_find_vm(view_find(v->view, m->to), v->s, m->uuid, v->run->permit_since, &vm);
+    if (v->run->was_incoming && is_there == TRI_NO)
+        return true;
+    /* The source has said that it only waits for the outcome, so it starts no further job. */
+    if (!was_reported_by_source(v->i))
+        return false;
+    is_there =
+        reports_find_vm(view_find(v->view, m->from), v->s, m->uuid, v->run->permit_since, &vm);
+    return is_there == TRI_NO;
 }
 
 static bool is_asleep(const struct drive *v, const char *host)

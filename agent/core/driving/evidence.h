@@ -10,8 +10,10 @@ const struct outcome *evidence_decide(const struct drive *v, enum outcome_stage 
 /* Proposes the report of a row that ends the action. */
 void evidence_report(const struct drive *v, const struct outcome *outcome);
 
-/* Remembers that the destination lists the VM as running and defined. */
+/* Remembers that the destination lists the VM as incoming, or as running and defined. */
 void evidence_note_arrival(const struct drive *v);
+/* Returns true if the migration's outcome is unknown, but one host shows that no data flows. */
+bool evidence_has_left_link(const struct drive *v);
 bool evidence_source_is_silent(const struct drive *v);
 bool evidence_permit_has_expired(const struct drive *v);
 /* The source ends an action that stalls, so the leader sets no limit while it receives progress

@@ -7,6 +7,7 @@ struct driver *driver_new(struct planning *planning)
     const struct driver driver = {.term = planning->term,
                                   .planning = planning,
                                   .full_sources = json_object(),
+                                  .full_links = json_object(),
                                   .full_destinations = json_object()};
     return xmemdup(&driver, sizeof driver);
 }
@@ -18,6 +19,7 @@ void driver_free(struct driver *driver)
     free(driver->inquiries);
     free(driver->validations);
     json_decref(driver->full_sources);
+    json_decref(driver->full_links);
     json_decref(driver->full_destinations);
     free(driver);
 }
@@ -155,6 +157,7 @@ void driver_tend_plans(struct driver *driver, struct step *s, const struct view 
     driver->ticks++;
     driver->slot_priority = WORK_PRIORITY_LAST;
     json_object_clear(driver->full_sources);
+    json_object_clear(driver->full_links);
     json_object_clear(driver->full_destinations);
     for (unsigned priority = WORK_PRIORITY_FIRST; priority <= WORK_PRIORITY_LAST; priority++)
         FOR_EACH_PLAN (p, state)

@@ -1,6 +1,7 @@
 /* links.c - enforces the budgets and time windows of the links between sites. */
 #include "agent/core/driving/driver.h"
 #include "agent/core/driving/facts.h"
+#include "agent/core/driving/slots.h"
 #include "agent/core/sites/site_mapping.h"
 #include "agent/core/sites/sites.h"
 #include "planner/core/model/sites.h"
@@ -64,7 +65,7 @@ static bool link_is_busy(const struct drive *v, const struct crossing *c)
 {
     unsigned running = 0;
     for (struct running_cursor at = {0}; state_next_running_item(v->state, &at);) {
-        if (at.item != v->i && plan_item_live(at.item) && at.item->move->type == PLAN_MIGRATE &&
+        if (at.item != v->i && slots_is_held_by(v->driver, at.plan, at.item) &&
             uses_link(v, c, at.item->move->from, at.item->move->to) &&
             (++running > 1 || !may_overlap(v, c, at.plan, at.item)))
             return true;
@@ -83,10 +84,26 @@ bool driver_shares_shaper(const struct plan_move *a, const struct plan_move *b)
            strcmp(a->from, b->from) == 0;
 }
 
+static bool takes_turns(const struct plan_move *m)
+{
+    return m->how.link_mbps > 0 && m->how.mode != MIGRATE_OFFLINE;
+}
+
+char *driver_name_link(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    if (!takes_turns(m))
+        return NULL;
+    _cleanup_json_ json_t *sites = sites_read(state_settings(v->state));
+    const char *from = or_empty(sites_of_host(sites, v->view, m->from));
+    const char *to = or_empty(sites_of_host(sites, v->view, m->to));
+    return strcmp(from, to) < 0 ? xasprintf("%s %s", from, to) : xasprintf("%s %s", to, from);
+}
+
 bool driver_link_has_room(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
-    if (m->how.link_mbps == 0 || m->how.mode == MIGRATE_OFFLINE)
+    if (!takes_turns(m))
         return true;
     _cleanup_json_ json_t *sites = sites_read(state_settings(v->state));
     _cleanup_json_ json_t *links = measured_links(v, sites);

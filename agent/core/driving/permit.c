@@ -315,7 +315,7 @@ static bool is_total_limit_reached(const struct drive *v, const struct plan_move
     const struct node_conf *conf = v->driver->term->conf;
     unsigned n = 0;
     for (struct running_cursor at = {0}; state_next_running_item(v->state, &at);)
-        n += at.item->move->type == PLAN_MIGRATE && plan_item_live(at.item);
+        n += slots_is_held_by(v->driver, at.plan, at.item);
     return n >= concurrency_effective_limit(conf, conf->limit_total, &waiting->how);
 }
 
@@ -323,6 +323,8 @@ static bool is_total_limit_reached(const struct drive *v, const struct plan_move
 static bool occupies_needed_slot(const struct drive *v)
 {
     const struct plan_move *own = v->i->move;
+    if (!slots_is_held_by(v->driver, v->p, v->i))
+        return false;
     for (struct running_cursor at = {0}; state_next_running_item(v->state, &at);) {
         const struct plan_move *m = at.item->move;
         bool waits = at.plan->state == SKEIN__PLAN_STATE__PLAN_ONGOING && m->type == PLAN_MIGRATE &&

@@ -17,6 +17,16 @@ struct places {
     unsigned preparing; /* outgoing migrations in the first half of their preparation */
 };
 
+bool slots_is_held_by(struct driver *driver, const struct plan *p, const struct plan_item *item)
+{
+    if (item->move->type != PLAN_MIGRATE || !plan_item_live(item))
+        return false;
+    if (plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_UNKNOWN)
+        return true;
+    const struct run *run = driver_find_run(driver, p->body->id, item->move->id);
+    return run == NULL || !run->has_left_link;
+}
+
 /* QEMU reports a disk copy in bursts of 16 MiB, so the estimate decides for a short migration. The
  * next migration starts after a third of the estimate, or after half if copies share the link. An
  * earlier start would make the migrations end together, which lengthens their downtimes. */
@@ -47,7 +57,7 @@ static struct places count_places(const struct drive *v)
     for (size_t i = 0; i < v->pass->n_live; i++) {
         const struct plan *p = v->pass->live[i].plan;
         const struct plan_item *item = v->pass->live[i].item;
-        if (item->move->type != PLAN_MIGRATE)
+        if (!slots_is_held_by(v->driver, p, item))
             continue;
         n.total++;
         n.own += p == v->p;
@@ -132,8 +142,9 @@ static bool drain_has_room(const struct drive *v)
         return true;
     unsigned live = 0;
     for (size_t i = 0; i < v->pass->n_live; i++) {
-        const struct plan_move *m = v->pass->live[i].item->move;
-        live += m->type == PLAN_MIGRATE && same_drain(v, m->from, drain);
+        const struct live_action *other = &v->pass->live[i];
+        live += slots_is_held_by(v->driver, other->plan, other->item) &&
+                same_drain(v, other->item->move->from, drain);
     }
     for (size_t i = 0; i < v->driver->term->n_proposals; i++)
         live += v->driver->term->proposals[i].out[0] != '\0' &&
@@ -183,37 +194,53 @@ static const char OUTFLOW_LIMIT[] =
 static const char INFLOW_LIMIT[] =
     "limits.inflow_per_host, because other VMs are migrating to its destination";
 static const char TOTAL_LIMIT[] = "limits.total, because other VMs are migrating";
+static const char LINK_LIMIT[] = "the budget or time window of the link between the sites";
 
-static bool is_wanted_by_urgent_work(const struct drive *v, const json_t *hosts, const char *host)
+static bool is_wanted_by_urgent_work(const struct drive *v, const json_t *claims, const char *name)
 {
-    const json_t *priority = json_object_get(hosts, host);
+    const json_t *priority = json_object_get(claims, name);
     return priority != NULL && json_integer_value(priority) < v->pass->priority;
 }
 
-static void claim_host(const struct drive *v, json_t *hosts, const char *host)
+static void claim_slot(const struct drive *v, json_t *claims, const char *name)
 {
-    if (json_object_get(hosts, host) == NULL) /* more urgent plans have had their turn */
-        json_object_set_new(hosts, host, json_integer(v->pass->priority));
+    if (json_object_get(claims, name) == NULL) /* more urgent plans have had their turn */
+        json_object_set_new(claims, name, json_integer(v->pass->priority));
 }
 
 /* A drain may have higher limits than a more urgent plan. It would then take every slot that
  * becomes free, and the urgent plan would never get below its own limit. A migration needs a slot
- * on both hosts at once, so it also claims the last free slot of the host that is not full. */
+ * on both hosts and on the link at once, so it also claims the last free slot of each of them. */
 void slots_claim_next(const struct drive *v, const char *limit)
 {
     if (limit == TOTAL_LIMIT)
         v->driver->slot_priority = MIN(v->driver->slot_priority, v->pass->priority);
-    if (limit != OUTFLOW_LIMIT && limit != INFLOW_LIMIT)
+    if (limit != OUTFLOW_LIMIT && limit != INFLOW_LIMIT && limit != LINK_LIMIT)
         return;
     const struct node_conf *c = v->driver->term->conf;
     const struct plan_move *m = v->i->move;
     struct places n = count_places(v);
     if (limit == OUTFLOW_LIMIT ||
         n.out + 1 >= concurrency_effective_limit(c, c->limit_outflow, &m->how))
-        claim_host(v, v->driver->full_sources, m->from);
+        claim_slot(v, v->driver->full_sources, m->from);
     if (limit == INFLOW_LIMIT ||
         n.in + 1 >= concurrency_effective_limit(c, c->limit_inflow, &m->how))
-        claim_host(v, v->driver->full_destinations, m->to);
+        claim_slot(v, v->driver->full_destinations, m->to);
+    _cleanup_(freep) char *link = driver_name_link(v);
+    if (link != NULL)
+        claim_slot(v, v->driver->full_links, link);
+}
+
+static bool must_yield_slot(const struct drive *v)
+{
+    const struct driver *driver = v->driver;
+    if (v->pass->priority > driver->slot_priority)
+        return true;
+    if (is_wanted_by_urgent_work(v, driver->full_sources, v->i->move->from) ||
+        is_wanted_by_urgent_work(v, driver->full_destinations, v->i->move->to))
+        return true;
+    _cleanup_(freep) char *link = driver_name_link(v);
+    return link != NULL && is_wanted_by_urgent_work(v, driver->full_links, link);
 }
 
 /* The voters cannot change while a permit is valid. Starts, wake-ups and the power actions of an
@@ -277,15 +304,13 @@ const char *slots_find_limit(const struct drive *v)
         return NULL;
     const struct node_conf *c = v->driver->term->conf;
     const struct migration_choice *how = &v->i->move->how;
-    if (v->pass->priority > v->driver->slot_priority ||
-        is_wanted_by_urgent_work(v, v->driver->full_sources, v->i->move->from) ||
-        is_wanted_by_urgent_work(v, v->driver->full_destinations, v->i->move->to))
+    if (must_yield_slot(v))
         return "a more urgent plan, which gets the next migration slot";
     struct places n = count_places(v);
     if (!drain_has_room(v) || (how->concurrent > 0 && !rolling_step_has_room(v, n)))
         return "the concurrency of its drain or step";
     if (!driver_link_has_room(v))
-        return "the budget or time window of the link between the sites";
+        return LINK_LIMIT;
     if (n.out + departures_by_hand(v) >= concurrency_effective_limit(c, c->limit_outflow, how))
         return OUTFLOW_LIMIT;
     n.in += moved_by_hand(v, view_find(v->view, v->i->move->to), NULL);

@@ -4,6 +4,9 @@
 
 #include "agent/core/driving/driver.h"
 
+/* Returns true if the action is a migration that counts against the limits. */
+bool slots_is_held_by(struct driver *driver, const struct plan *p, const struct plan_item *item);
+
 /* Returns the limit that keeps the action from starting now, or NULL. */
 const char *slots_find_limit(const struct drive *v);
 

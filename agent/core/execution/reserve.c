@@ -304,15 +304,17 @@ static int check_others(const struct reserve *r, const struct step *s, const str
     for (size_t i = 0; i < r->n; i++) {
         const Skein__JournalRecord *record = r->holds[i]->record;
         const Skein__VmDetail *here;
-        /* A VM counts as arriving unless it is known to have arrived. */
-        bool arrived = reports_recall_vm(own, record->uuid, &here) == TRI_YES &&
-                       reserve_takes_room(here) && here->state != SKEIN__VM_STATE__VM_INCOMING;
+        /* A VM counts as arriving unless it is known to have arrived, or to have failed. */
+        enum tri is_here = reports_recall_vm(own, record->uuid, &here);
+        bool arrived = is_here == TRI_YES && reserve_takes_room(here) &&
+                       here->state != SKEIN__VM_STATE__VM_INCOMING;
+        bool has_failed = is_here == TRI_NO && r->holds[i]->was_incoming;
         bool is_replaced = move->definition_digest != NULL && !is_start(record);
         if (strcmp(record->uuid, move->uuid) == 0 && !is_replaced)
             return err_set(err, ERR_CONFLICT,
                            "%s already has a reservation on this host for action %s/%s", move->vm,
                            record->plan, record->action);
-        inflow += !arrived && !is_start(record) && !is_preparation(r->holds[i]);
+        inflow += !arrived && !has_failed && !is_start(record) && !is_preparation(r->holds[i]);
     }
     unsigned overlap = move->how.link_mbps > 0; /* see driving/links.c */
     unsigned limit = concurrency_effective_limit(s->conf, s->conf->limit_inflow, &move->how);
@@ -648,6 +650,8 @@ static bool has_arrived(const struct reserve *r, struct step *s, struct hold *h)
     const Skein__VmDetail *vm = reserve_find_vm(own->vms, own->n_vms, h->record->uuid);
     if (vm == NULL || !vm->has_state ||
         (vm->state != SKEIN__VM_STATE__VM_RUNNING && !vm->paused_by_user)) {
+        if (vm != NULL && vm->state == SKEIN__VM_STATE__VM_INCOMING)
+            h->was_incoming = true;
         /* Never reopen an expired handover window, because the paused copy may be stale. */
         if (h->awaited_mono != 0 && listed - h->awaited_mono < HANDOVER_WINDOW)
             h->awaited_mono = listed;

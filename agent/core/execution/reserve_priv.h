@@ -35,6 +35,7 @@ struct hold {
     struct site_map map;
     bool returns;              /* a restart on the host that ran the VM before it rebooted */
     bool unknown_here;         /* no definition of the VM was here before */
+    bool was_incoming;         /* this host has listed the VM as incoming */
     struct confirm *confirm;   /* HOLD_CONFIRM; owned */
     uint64_t job;              /* whose result is awaited; 0: none */
     msec job_mono;             /* since when */
