@@ -1,10 +1,17 @@
 /* status.c - the state of the policies and of stalled plans, for the API. */
 #include "agent/core/leader/leader_priv.h"
 
+/* Returns a copy that the API may extend, or NULL. */
+static json_t *copy_health(const struct evaluator *e)
+{
+    _cleanup_json_ json_t *members = json_copy(e->q.health);
+    json_object_del(members, "awake"); /* it grows with the cluster, and has its own route */
+    return json_deep_copy(members);
+}
+
 static json_t *version_state(const struct evaluator *e)
 {
-    json_t *health = e->q.health != NULL ? json_loads(e->q.health, 0, NULL) : NULL;
-    json_object_del(health, "awake"); /* it grows with the cluster, and has its own route */
+    json_t *health = copy_health(e);
     json_t *o = json_pack("{s:s, s:o, s:s?, s:i, s:o, s:O?, s:s, s:O?}", "name", e->policy, "at",
                           e->q.at != 0 ? json_string(TIME_TEXT(e->q.at)) : json_null(), "outcome",
                           e->q.outcome, "failures", (int)e->q.failures, "health",

@@ -380,8 +380,7 @@ static void remember_answer(struct evaluator *e, const struct evaluated *answer,
     e->class = work_get(work_kind_of_class(text_of(body, "class")));
     e->moves = moves_of(body);
     e->cooldown = answer->cooldown;
-    _cleanup_json_ json_t *health = json_loads(or_empty(answer->health), 0, NULL);
-    policy_memory_take(e, json_object_get(health, "memory"));
+    policy_memory_take(e, json_object_get(e->q.health, "memory"));
     memcpy(e->heard, e->q.snapshot_digest, sizeof e->heard);
 }
 
@@ -389,22 +388,19 @@ static bool is_blocked(const struct evaluator *e, const json_t *body)
 {
     if (json_array_size(json_object_get(body, "refused")) == 0 || !e->class->protects)
         return false;
-    _cleanup_json_ json_t *health = json_loads(or_empty(e->q.health), 0, NULL);
-    return json_path_is_true(health, "unmet_need");
+    return json_path_is_true(e->q.health, "unmet_need");
 }
 
 /* Returns true if a VM violates the policy's allow or limits. */
 static bool has_misplaced_vms(const struct evaluator *e)
 {
-    _cleanup_json_ json_t *health = json_loads(or_empty(e->q.health), 0, NULL);
-    return json_path_is_true(health, "misplaced");
+    return json_path_is_true(e->q.health, "misplaced");
 }
 
 /* Returns true if the policy's plan moves some VMs, but finds no host for a misplaced one. */
 static bool has_stranded_vm(const struct evaluator *e)
 {
-    _cleanup_json_ json_t *health = json_loads(or_empty(e->q.health), 0, NULL);
-    return text_at(health, "stranded") != NULL;
+    return text_at(e->q.health, "stranded") != NULL;
 }
 
 /* Detects a policy that cannot do necessary work. `body` is the answer's, or NULL. The policy is
@@ -433,8 +429,7 @@ static void track_guard_errors(struct needs *needs, const struct step *s, struct
         e->guard_error.code = ERR_OK;
     if (e->q.health == NULL || e->in_shadow)
         return;
-    _cleanup_json_ json_t *health = json_loads(e->q.health, 0, NULL);
-    JSON_EACH_MEMBER (name, message, json_object_get(health, "guard_errors")) {
+    JSON_EACH_MEMBER (name, message, json_object_get(e->q.health, "guard_errors")) {
         struct evaluator *guard = planning_find_evaluator(needs->planning, name, false);
         if (guard == NULL || guard->omitted_until != 0) /* the first error names the line */
             continue;
@@ -493,10 +488,9 @@ static void hear_policy(struct needs *needs, struct step *s, const struct view *
     }
     if (failure == NULL && !e->in_shadow) {
         struct needs_pass pass = {.needs = needs, .s = s, .view = view, .state = state};
-        _cleanup_json_ json_t *health = json_loads(or_empty(e->q.health), 0, NULL);
-        needs_release_for_policy(&pass, e->policy, json_at(health, "releases"));
+        needs_release_for_policy(&pass, e->policy, json_at(e->q.health, "releases"));
         json_decref(e->stops);
-        e->stops = json_incref(json_object_get(health, "stops"));
+        e->stops = json_incref(json_object_get(e->q.health, "stops"));
         e->answered_at = MAX(s->now.mono, (msec)1);
         withdraw_unwanted_shutdowns(needs, s, view, state, e);
     }
@@ -553,7 +547,9 @@ void needs_take_answer(void *owner, const struct job_reply *reply)
     question_take_snapshot(q);
     needs->term->explain_at = 0;
     json_decref(TAKE_PTR(q->refused));
-    replace_copy(&q->health, answer != NULL ? answer->health : NULL);
+    json_decref(TAKE_PTR(q->health));
+    if (answer != NULL && answer->health != NULL)
+        q->health = json_loads(answer->health, 0, NULL);
     const struct err *failure = answer == NULL ? reply->err : NULL;
     _cleanup_(freep) char *nothing = NULL;
     _cleanup_json_ json_t *body = NULL;

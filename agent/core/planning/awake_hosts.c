@@ -66,7 +66,7 @@ static json_t *copy_reason(const struct evaluator *e, const json_t *given)
 
 static void add_policy(struct awake_hosts *a, const struct evaluator *e)
 {
-    _cleanup_json_ json_t *health = json_loads(or_empty(e->q.health), 0, NULL);
+    const json_t *health = e->q.health;
     const json_t *decision = json_at(health, "decision");
     /* The purpose of a policy without an answer is unknown. */
     if (decision == NULL && e->q.failures > 0)

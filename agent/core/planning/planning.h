@@ -37,7 +37,7 @@ struct question {
     unsigned failures;       /* in a row */
     msec at;                 /* wall, of the last outcome; 0: none yet */
     char *outcome;           /* owned */
-    char *health;            /* owned; JSON or NULL */
+    json_t *health;          /* owned, or NULL */
     json_t *refused;         /* owned; of the last outcome, or NULL */
     struct planning_terms terms; /* of a policy's evaluation */
     bool is_replanning;          /* the next evaluation keeps these terms */

@@ -100,7 +100,6 @@ void policy_hooks_record(struct planning *planning, struct step *s, const struct
         if (e->q.health == NULL || e->q.at == e->hooks_compared_at)
             continue;
         e->hooks_compared_at = e->q.at;
-        _cleanup_json_ json_t *health = json_loads(e->q.health, 0, NULL);
-        propose_hooks(planning, s, state, e, json_at(health, "declared"));
+        propose_hooks(planning, s, state, e, json_at(e->q.health, "declared"));
     }
 }

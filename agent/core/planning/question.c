@@ -27,7 +27,7 @@ void question_done(struct question *q)
 {
     question_forget(q);
     free(q->outcome);
-    free(q->health);
+    json_decref(q->health);
     json_decref(q->refused);
 }
 

@@ -23,8 +23,7 @@ struct power_night regular_wake_find_night(const struct planning *planning)
         const struct evaluator *e = &planning->evaluators[i];
         if (e->in_shadow || e->q.health == NULL)
             continue;
-        _cleanup_json_ json_t *health = json_loads(e->q.health, 0, NULL);
-        const json_t *decision = json_at(health, "decision");
+        const json_t *decision = json_at(e->q.health, "decision");
         const struct power_night night = {read_time(decision, "window_opens_at"),
                                           read_time(decision, "window_ends_at")};
         bool has_schedule = night.begins_at != 0 || night.ends_at != 0;

@@ -21,12 +21,11 @@ json_t *schedules_list(const struct planning *planning, bool starts)
         const struct evaluator *e = &planning->evaluators[i];
         if (e->in_shadow || e->resting || e->q.health == NULL)
             continue;
-        _cleanup_json_ json_t *health = json_loads(e->q.health, 0, NULL);
-        JSON_EACH_MEMBER (uuid, at, json_object_get(health, key))
+        JSON_EACH_MEMBER (uuid, at, json_object_get(e->q.health, key))
             add_event(events, uuid, e->policy, json_integer_value(at));
         if (starts)
             continue;
-        JSON_EACH (uuid, json_object_get(health, "stops"))
+        JSON_EACH (uuid, json_object_get(e->q.health, "stops"))
             add_event(events, or_empty(json_string_value(uuid)), e->policy, 0);
     }
     return events;
