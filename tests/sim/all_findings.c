@@ -158,14 +158,21 @@ static void check_vm(struct sim *s, int vm, const json_t *health, msec elapsed)
         v->is_given_up = v->is_start_unreported = false;
     bool is_wanted = !v->is_given_up && !v->is_deleted && !all_may_rest(s, vm);
     bool is_hidden = is_wanted && host < 0;
-    JSON_EACH (finding, health)
-        is_hidden = is_hidden && !reports_outage(s, finding, vm);
+    JSON_EACH (finding, health) {
+        if (!reports_outage(s, finding, vm))
+            continue;
+        is_hidden = false;
+        /* Once the obstacle has gone, the policy needs its usual time to plan the start. */
+        if (v->is_resting && json_path_equals(finding, "about", ALL_OFFICE_POLICY))
+            v->kept_off_at = all_wall(s);
+    }
+    if (is_hidden && s->conf.trace)
+        trace_policies(s);
     if (!all_watch(&v->finding_ms, is_hidden, elapsed, ALL_MINUTE_MS))
         return;
     _cleanup_(buf_done) struct buf codes = {0};
     JSON_EACH (finding, health)
         buf_addf(&codes, " %s(%s)", text_of(finding, "code"), text_of(finding, "about"));
-    trace_policies(s);
     all_require(s, T_HEALTH, false, "%s is down, but no finding says so:%s", s->vm_names[vm],
                 or_empty(codes.data));
 }

@@ -147,6 +147,17 @@ void all_spread_revocations(struct sim *s)
 
 /* ---- the restart ---- */
 
+/* A host that wakes in a room that has cooled down is strained for ten minutes from its last hot
+ * reading (docs/reference/thermal.md). That finding ends by itself, with or without a restart. */
+static void drop_past_heat(const struct sim *s, json_t *verdicts)
+{
+    for (int host = 0; host < s->n_hosts; host++) {
+        _cleanup_(freep) char *text = xasprintf("SKEIN_HOT_INLET %s", s->hosts[host].name);
+        if (all_get_room(s, host)->settling_ms > 0)
+            json_object_del(verdicts, text);
+    }
+}
+
 /* Returns the set of all statements about the hosts and the health. */
 static json_t *list_verdicts(struct sim *s)
 {
@@ -167,6 +178,7 @@ static json_t *list_verdicts(struct sim *s)
         if (!json_path_equals(finding, "severity", "info"))
             json_object_set_new(verdicts, text, json_true());
     }
+    drop_past_heat(s, verdicts);
     return verdicts;
 }
 

@@ -33,6 +33,9 @@ void all_set_office_hours(struct sim *s, uint64_t vms, int least_minutes, int mo
             continue;
         v->closes_at = minute + all_between(s, least_minutes, most_minutes) * ALL_MINUTE_MS;
         v->opens_at = v->closes_at + all_between(s, 2, 6) * ALL_MINUTE_MS;
+        SIM_TRACE(s, "%s closes in %lld s, and opens in %lld s", s->vm_names[vm],
+                  (long long)(v->closes_at - all_wall(s)) / 1000,
+                  (long long)(v->opens_at - all_wall(s)) / 1000);
         msec begin = v->opens_at + EARLY_MS;
         put_tag(s, values, vm, "power_policy", json_string(ALL_OFFICE_POLICY));
         put_tag(s, values, vm, "hours",

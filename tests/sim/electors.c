@@ -67,13 +67,17 @@ void electors_tell(struct sim *s, struct sim_host *h)
         agent_step(s, h, &(struct event){.kind = EVENT_VOTERS});
 }
 
-/* A host that votes from now on begins with nothing; one that goes on keeps what it has. */
-static void enter(struct sim *s, struct sim_host *h, uint64_t number)
+/* No entry is applied under another group than its own (agent/io/consensus/voter_groups.c). A voter
+ * that has reached the end of its group begins with an image, and any other with the leader's. */
+static void enter(struct sim *s, struct sim_host *h, uint64_t number, bool has_reached_end)
 {
-    bool voted = h->voter;
     SIM_TRACE(s, "%s: knows group %llu of voters", h->name, (unsigned long long)number);
     set_groups(s, h, number);
-    if (h->voter && !voted) {
+    if (h->voter && has_reached_end) {
+        free(h->image);
+        h->image = node_image(h->node, &h->image_len);
+        h->image_at = h->applied;
+    } else if (h->voter) {
         h->fresh = true;
         h->on_disk = h->applied = h->image_at = 0;
         free(TAKE_PTR(h->image));
@@ -89,7 +93,7 @@ bool electors_ended(struct sim *s, struct sim_host *h)
     const struct voter_group *next = h->node != NULL ? state_next_group(node_state(h->node)) : NULL;
     if (!s->replaces || next == NULL)
         return false;
-    enter(s, h, next->number);
+    enter(s, h, next->number, true);
     return true;
 }
 
@@ -117,7 +121,7 @@ void electors_follow(struct sim *s, struct sim_host *h, const struct effect *e)
     voter_history_newest(said, &g);
     voter_history_free(said);
     if (g.number > h->conf.group.number && was_one(s, &g))
-        enter(s, h, g.number);
+        enter(s, h, g.number, false);
 }
 
 /* ---- what is true ---- */
