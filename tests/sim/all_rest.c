@@ -33,6 +33,13 @@ static void acknowledge_vms(struct sim *s, const char *host)
     }
 }
 
+static void acknowledge_deleted_vm(struct sim *s, const char *name)
+{
+    for (int vm = 0; vm < s->n_vms; vm++)
+        if (text_is(s->vm_names[vm], name) && s->all->vms[vm].is_deleted)
+            all_send(s, json_pack("{s:s, s:[s]}", "type", "ha-acknowledge", "uuids", s->uuids[vm]));
+}
+
 static void restart_panicked_vms(struct sim *s, const char *word)
 {
     for (int i = 0; i < s->n_hosts; i++) {
@@ -227,6 +234,7 @@ static const struct remedy {
     {"skein ha confirm", .act = confirm_removed_host},
     {"start the VMs", .act = start_vms},
     {"skein ha acknowledge --host", .act = acknowledge_vms},
+    {"if it was deleted, run: skein ha acknowledge", .act = acknowledge_deleted_vm},
     {"virsh destroy and virsh start", .act = restart_panicked_vms},
     {"virsh undefine --keep-nvram --keep-tpm", .act = undefine_copies},
     {"reasons and remedies, run: skein ha status", .act = give_up_protection},

@@ -98,65 +98,6 @@ static void returning_host_gets_its_vms(struct sim *s)
     EXPECT(s, ha_running_on(s, 1) < 0);
 }
 
-/* skein host remove migrates the shut-off VMs, and then stops the agent. */
-static void down_vm_leaves_removed_host(struct sim *s)
-{
-    send_for_hosts(s, "cordon", HV4); /* keeps the VM down after the reboot */
-    ha_power_off(s, &s->hosts[HV4], MINUTE);
-    run_for(s, 2 * MINUTE);
-    EXPECT(s, has_finding(s, "SKEIN_VMS_DOWN"));
-    request_offline_migration(s, 0, HV1);
-    EXPECT_WITHIN(s, 2 * MINUTE, !s->doms[HV4][0].present && !has_open_plan(s));
-    all_remove_host(s);
-    run_for(s, MINUTE);
-    EXPECT(s, all_is_removed(s, HV4) && has_finding(s, "SKEIN_VMS_DOWN"));
-}
-
-/* The destination receives the VM's record while its latest list of VMs still lacks the VM. */
-static void crashed_vm_arrives_unlisted(struct sim *s)
-{
-    disable_crash_restarts(s);
-    ha_kill_vm(s, 0);
-    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_VMS_DOWN"));
-    request_offline_migration(s, 0, HV1);
-    all_approve_plans(s, 100);
-    for (msec until = s->now + MINUTE; !s->doms[HV1][0].present && s->now < until;)
-        sim_wait(s, 1);
-    s->hosts[HV1].libvirt_down_until = s->now + ALL_NOTICED_MS;
-    run_for(s, 2 * MINUTE);
-    EXPECT(s, !s->doms[HV4][0].present && has_finding(s, "SKEIN_VMS_DOWN"));
-}
-
-/* The agent of the destination dies before it reports the incoming VM. */
-static void migrate_to_unreachable_host(struct sim *s)
-{
-    request_migration(s, 0, HV4);
-    all_approve_plans(s, 100);
-    for (msec until = s->now + MINUTE; !s->doms[HV4][0].present && s->now < until;)
-        sim_wait(s, 1);
-    agent_crash(s, &s->hosts[HV4], 3 * MINUTE);
-    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4 && !s->doms[HV1][0].present);
-    run_for(s, ALL_NOTICED_MS);
-}
-
-static void unreported_arrival_loses_power(struct sim *s)
-{
-    migrate_to_unreachable_host(s);
-    ha_power_off(s, &s->hosts[HV4], MINUTE);
-    EXPECT_WITHIN(s, 5 * MINUTE, has_finding(s, "SKEIN_VMS_DOWN"));
-}
-
-static void unreported_arrival_survives(struct sim *s)
-{
-    migrate_to_unreachable_host(s);
-    const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[0]);
-    EXPECT(s, record != NULL && text_is(record->host, s->hosts[HV4].name));
-    for (msec until = s->now + 4 * MINUTE; s->now < until; step(s))
-        EXPECT(s, !has_finding(s, "SKEIN_VMS_DOWN"));
-    const Skein__HostRecord *host = ha_host(state_ha(s->witness), s->hosts[HV4].name);
-    EXPECT(s, host != NULL && host->failure == 0);
-}
-
 static bool has_counted_vms(const struct sim *s, int host)
 {
     const struct view *view = node_view(s->hosts[s->agreement.leader].node);
@@ -821,10 +762,6 @@ static const struct all_scenario scenarios[] = {
     {"drill-fails-without-quorum", 3, "ha", "1", .play = drill_fails_without_quorum,
      .arrange = add_fence_devices},
     {"returning-host-gets-its-vms", 4, "", "44", .play = returning_host_gets_its_vms},
-    {"down-vm-leaves-removed-host", 4, "", "4", .play = down_vm_leaves_removed_host},
-    {"crashed-vm-arrives-unlisted", 4, "", "4", .play = crashed_vm_arrives_unlisted},
-    {"unreported-arrival-loses-power", 4, "", "1", .play = unreported_arrival_loses_power},
-    {"unreported-arrival-survives", 4, "", "1", .play = unreported_arrival_survives},
     {"host-reboots-under-new-leader", 4, "", "4", .play = host_reboots_under_new_leader},
     {"dead-host-enters-maintenance", 4, "", "4", .play = dead_host_enters_maintenance},
     {"host-reboots-without-hypervisor", 4, "", "4", .play = host_reboots_without_hypervisor},
@@ -894,13 +831,11 @@ static const struct all_scenario scenarios[] = {
 const struct all_scenario *all_scenario_at(size_t i)
 {
     static const struct all_scenario *const lists[] = {
-        all_voter_scenarios,       all_disk_scenarios,
-        all_unattended_scenarios,  all_copy_scenarios,
-        all_preparation_scenarios, all_policy_scenarios,
-        all_cooling_scenarios,     all_cluster_scenarios,
-        all_fallback_scenarios,    all_rule_scenarios,
-        all_upgrade_scenarios,     all_rival_scenarios,
-        all_start_scenarios,       scenarios};
+        all_voter_scenarios,   all_disk_scenarios,        all_unattended_scenarios,
+        all_copy_scenarios,    all_preparation_scenarios, all_policy_scenarios,
+        all_cooling_scenarios, all_cluster_scenarios,     all_fallback_scenarios,
+        all_rule_scenarios,    all_upgrade_scenarios,     all_rival_scenarios,
+        all_start_scenarios,   all_record_scenarios,      scenarios};
     for (size_t k = 0; k < ARRAY_SIZE(lists); k++)
         for (const struct all_scenario *scenario = lists[k]; scenario->name != NULL; scenario++)
             if (i-- == 0)

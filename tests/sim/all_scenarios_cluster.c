@@ -78,36 +78,6 @@ static void vm_starts_after_cluster_start_gave_up(struct sim *s)
     EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) == HV4);
 }
 
-/* The VM cannot start on its host, so a user moves it while the cluster start still waits. */
-static void vm_moves_offline_during_start(struct sim *s)
-{
-    shut_cluster_down(s);
-    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV4) == 0);
-    run_for(s, ALL_NOTICED_MS);
-    s->faults = true;
-    s->ha->start_failures = 100000;
-    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
-    request_offline_migration(s, 0, HV1);
-    EXPECT_WITHIN(s, 2 * MINUTE, !s->doms[HV4][0].present);
-    s->faults = false;
-    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV1);
-}
-
-/* The destination of a failed migration stays a holder until after the offline migration. */
-static void vm_moves_offline_beside_former_host(struct sim *s)
-{
-    request_migration(s, 0, HV5);
-    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV5) == 1);
-    run_for(s, 2 * ALL_STEP_MS);
-    ha_power_off(s, &s->hosts[HV5], 5 * MINUTE);
-    shut_cluster_down(s);
-    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) < 0 && !has_open_plan(s));
-    run_for(s, ALL_NOTICED_MS);
-    EXPECT(s, all_send(s, json_pack("{s:s}", "type", "cluster-start")));
-    request_offline_migration(s, 0, HV1);
-    EXPECT_WITHIN(s, 6 * MINUTE, ha_running_on(s, 0) == HV1);
-}
-
 /* Some of the starts get their permit before the source reports that the VM is gone. */
 static void down_vms_fail_to_start_elsewhere(struct sim *s)
 {
@@ -271,9 +241,6 @@ const struct all_scenario all_cluster_scenarios[] = {
     {"failing-cluster-start-is-reported", 4, "", "4", .play = failing_cluster_start_is_reported},
     {"vm-starts-after-cluster-start-gave-up", 4, "", "4",
      .play = vm_starts_after_cluster_start_gave_up},
-    {"vm-moves-offline-during-start", 4, "", "4", .play = vm_moves_offline_during_start},
-    {"vm-moves-offline-beside-former-host", 5, "", "4", .play = vm_moves_offline_beside_former_host,
-     .arrange = slow_migrations},
     {"down-vms-fail-to-start-elsewhere", 4, "", "444444", .play = down_vms_fail_to_start_elsewhere},
     {"start-waits-for-former-host", 4, "", "4", .play = start_waits_for_former_host,
      .arrange = slow_migrations},

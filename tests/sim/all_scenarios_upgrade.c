@@ -6,12 +6,6 @@
 
 #define ELECTIONS_MAX 30
 
-static void run_old_agents(struct sim *s)
-{
-    for (int i = 0; i < s->n_hosts; i++)
-        s->hosts[i].own_capability.speaks = CLUSTER_VERSION_0_7;
-}
-
 static void upgrade(struct sim *s, int host)
 {
     agent_crash(s, &s->hosts[host], AGENT_RESTART_MS);

@@ -14,7 +14,7 @@ extern const struct all_scenario all_voter_scenarios[], all_disk_scenarios[],
     all_unattended_scenarios[], all_copy_scenarios[], all_preparation_scenarios[],
     all_policy_scenarios[], all_cooling_scenarios[], all_cluster_scenarios[],
     all_fallback_scenarios[], all_rule_scenarios[], all_upgrade_scenarios[], all_rival_scenarios[],
-    all_start_scenarios[];
+    all_start_scenarios[], all_record_scenarios[];
 
 #define MINUTE ALL_MINUTE_MS
 #define COOLING_LOSS 2500 /* millicelsius per minute */
@@ -152,6 +152,12 @@ static inline void disable_crash_restarts(struct sim *s)
 {
     EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s}}", "type", "config-set", "values",
                                     "ha.crash_restarts", "0")));
+}
+
+static inline void run_old_agents(struct sim *s)
+{
+    for (int i = 0; i < s->n_hosts; i++)
+        s->hosts[i].own_capability.speaks = CLUSTER_VERSION_0_7;
 }
 
 static inline void pin_vms(struct sim *s)

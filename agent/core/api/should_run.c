@@ -62,12 +62,20 @@ static void check_down_on_host(const struct api_context *c, Skein__VmRecord *con
 static char *find_fault(const Skein__VmRecord *vm, const Skein__DesiredState *stop)
 {
     if (vm->missing)
-        return xasprintf(
-            "it is no longer defined on any host; if it was deleted, run: %s",
-            SHELL("skein ha acknowledge %s", shell_choose_vm_name_or_uuid(vm->name, vm->uuid)));
+        return xstrdup("it is no longer defined on any host");
     if (stop->failed_starts > 0)
         return xasprintf("its start has failed: %s", or_empty(stop->failure));
     return NULL;
+}
+
+/* The usual remedy is to start the VM, which needs a definition. */
+static void advise_for_missing_vm(json_t *health, const Skein__VmRecord *vm)
+{
+    json_t *finding = json_array_get(health, json_array_size(health) - 1);
+    const char *name = shell_choose_vm_name_or_uuid(vm->name, vm->uuid);
+    json_object_set_new(finding, "remedy",
+                        json_sprintf("define the VM again; or if it was deleted, run: %s",
+                                     SHELL("skein ha acknowledge %s", name)));
 }
 
 static void check_stopped_vms(const struct api_context *c, json_t *health)
@@ -84,6 +92,8 @@ static void check_stopped_vms(const struct api_context *c, json_t *health)
                       at.desired.source == DECIDED_BY(POLICY) ? "policy" : "the drain of",
                       at.desired.by, at.vm->name, fault);
         api_add_finding(health, CHECK_VM_NOT_STARTED, at.vm->name, api_text(text));
+        if (at.vm->missing)
+            advise_for_missing_vm(health, at.vm);
         n++;
     }
 }

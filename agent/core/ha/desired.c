@@ -178,12 +178,19 @@ static void confirm_stop(Skein__VmRecord *vm, struct ha_time now)
     HA_SET(vm->desired, changed_ms, (uint64_t)now.at);
 }
 
-static void follow_shutdown(Skein__VmRecord *vm, struct ha_time now)
+static bool has_presence(const Skein__VmReport *report, Skein__VmPresence presence)
 {
-    if (vm->desired->target == DESIRED(RUNNING))
-        desired_set(vm, desired_make(DESIRED(OFF), DECIDED_BY(HOST), vm->host), now);
-    else
+    return report != NULL && report->presence == presence;
+}
+
+static void follow_shutdown(Skein__VmRecord *vm, const Skein__VmReport *report, struct ha_time now)
+{
+    if (vm->desired->target != DESIRED(RUNNING))
         confirm_stop(vm, now);
+    else if (vm->desired->keeps_cause && has_presence(report, HA_PRESENCE(STOPPED)))
+        desired_end_stop(vm, now); /* the guest has obeyed a request that is no longer in force */
+    else
+        desired_set(vm, desired_make(DESIRED(OFF), DECIDED_BY(HOST), vm->host), now);
 }
 
 static void follow_failure(Skein__VmRecord *vm, Skein__RecordState before, struct ha_time now)
@@ -224,12 +231,14 @@ void desired_follow_state(Skein__VmRecord *vm, Skein__RecordState before,
         vm->has_stopped_ms = vm->state == HA_RECORD(STOPPED) && report != NULL;
         vm->stopped_ms = vm->has_stopped_ms ? (uint64_t)now.at : 0;
     }
+    if (vm->desired->target == DESIRED(RUNNING) && has_presence(report, HA_PRESENCE(RUNS)))
+        vm->desired->has_keeps_cause = vm->desired->keeps_cause = 0;
     if (vm->state == before)
         notice_failed_start(vm, now);
     else if (vm->state == HA_RECORD(RUNNING))
         follow_start(vm, report, now);
     else if (vm->state == HA_RECORD(STOPPED))
-        follow_shutdown(vm, now);
+        follow_shutdown(vm, report, now);
     else
         follow_failure(vm, before, now);
 }
@@ -245,12 +254,24 @@ void desired_make_stop_final(Skein__VmRecord *vm, const char *policy, struct ha_
 
 void desired_end_stop(Skein__VmRecord *vm, struct ha_time now)
 {
+    bool is_held = ha_holder(vm, vm->host) != NULL;
+    bool was_asked_to_stop = vm->desired->turn == CLUSTER_TURN(STOP);
     desired_set(vm, make_resumed(vm->desired), now);
-    if (ha_holder(vm, vm->host) != NULL || ha_vm_is_down(vm))
-        return;
-    /* The VM may have been deleted, or may run outside the cluster, so an operator decides. */
-    if (vm->missing)
-        ha_set_state(vm, HA_RECORD(CRASHED), now.at);
-    else
-        ha_schedule_restart(vm, now);
+
+    /* A silent host may not have reported the shutdown yet. The cluster's request therefore
+     * explains a shutdown until the host has reported again that the VM runs. */
+    if (is_held && was_asked_to_stop && vm->state == HA_RECORD(RUNNING)) {
+        HA_SET(vm->desired, keeps_cause, 1);
+        ha_doubt_holders(vm);
+    }
+    if (!is_held && !ha_vm_is_down(vm)) {
+        /* The VM may have been deleted, or may run outside the cluster, so an operator decides. */
+        if (vm->missing)
+            ha_set_state(vm, HA_RECORD(CRASHED), now.at);
+        else
+            ha_schedule_restart(vm, now);
+    }
+    /* Such a VM starts when its host is available again. */
+    if (!vm->protect && vm->state == HA_RECORD(INTERRUPTED) && vm->destination == NULL)
+        replace_copy(&vm->interrupted_on, vm->host);
 }

@@ -238,9 +238,6 @@ void ha_end_cluster_stop(struct ha *ha, const char *uuid, struct ha_time now)
     }
     Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
     desired_end_stop(vm, now);
-    /* The start has given up on the VM, which then starts when its host is available again. */
-    if (!vm->protect && vm->state == HA_RECORD(INTERRUPTED) && vm->destination == NULL)
-        replace_copy(&vm->interrupted_on, vm->host);
     ha_commit(ha, vm, now);
 }
 

@@ -193,7 +193,10 @@ static bool is_gone_from_host(const struct round *r, const Skein__VmRecord *vm)
 {
     if (vm->protect || vm->n_holders > 0 || desired_get_turn(vm) != CLUSTER_TURN(START))
         return false;
-    /* An offline migration removes the definition before the VM's record follows it. */
+    /* An offline migration removes the definition before the VM's record follows it. The records
+     * of version 0.7 name no destination, so they never rule that out. */
+    if (state_cluster_version(r->state) < CLUSTER_VERSION_0_8)
+        return false;
     if (vm->state != HA_RECORD(INTERRUPTED) || vm->destination != NULL)
         return false;
     const struct view_host *h = view_find(r->view, vm->host);
