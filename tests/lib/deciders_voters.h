@@ -50,6 +50,15 @@ static void perform(struct world *w, int v, struct effects *out);
         effects_clear(&out_);                                                                      \
     } while (0)
 
+/* The leader may free the slot of such a migration before it knows the outcome. */
+static bool has_transfer_ended(const struct world *w, const struct plan_item *item)
+{
+    for (size_t i = 0; i < w->n_journals; i++)
+        if (w->journals[i].ended && strcmp(w->journals[i].permit, item->permit->id) == 0)
+            return true;
+    return false;
+}
+
 static void check_limits(struct world *w, const struct voter *me)
 {
     struct plan *const *plans;
@@ -60,7 +69,7 @@ static void check_limits(struct world *w, const struct voter *me)
         CHECK(plan_invariant(plans[i], &err) == 0, "%s", err.msg);
         for (size_t k = 0; k < plans[i]->body->n_moves; k++) {
             const struct plan_item *item = &plans[i]->items[k];
-            if (!plan_item_live(item))
+            if (!plan_item_live(item) || has_transfer_ended(w, item))
                 continue;
             total++;
             in[host_index(item->move->to)]++;
@@ -71,7 +80,6 @@ static void check_limits(struct world *w, const struct voter *me)
     for (int h = 0; h < HOSTS; h++)
         CHECK(in[h] <= me->conf.limit_inflow && out[h] <= me->conf.limit_outflow,
               "%s: %u in, %u out", host_names[h], in[h], out[h]);
-    (void)w;
 }
 
 static void announce(struct world *w, int v)
