@@ -1,17 +1,22 @@
 /* drill.c - a fencer proves that each of a host's devices powers off that very host.
  *
+ * A BMC that reports another machine's identity fails the drill before any power is switched.
  * For each device, the fencer checks that the host is idle, commits its intent, powers the host
  * off, sees the host stop responding, powers it on, and waits for its agent to return. After the
  * intent is committed, every failure first powers the host on again. A fencer that finds a
  * committed intent at its start does the same, so the intent also serves as the journal. */
 #include "agent/core/fence/fence_priv.h"
 
+#include "agent/core/fleet/bmc_state.h"
+#include "agent/core/fleet/reports.h"
+
 #define PING_EVERY_MS 250
 #define CHECK_MS 10000         /* for the voters and the host to answer */
 #define CHECK_BOOTED_MS 120000 /* the same after a boot, when libvirt may still be starting */
 #define SILENCE_MS 3000
 #define RETURN_MS (15 * 60000)
-#define LIST_MS 4000 /* a device that was added just before the drill is listed by then */
+#define LIST_MS 4000      /* a device that was added just before the drill is listed by then */
+#define IDENTITY_MS 90000 /* the hosts that store a BMC take turns to check it */
 
 enum stage {
     STAGE_BEGIN,
@@ -264,8 +269,46 @@ static bool lacks_devices(struct fence_drill *d, struct step *s, const struct fe
            fence_poll_majority(&d->poll, s, fence_is_open, NULL);
 }
 
-static void begin(struct fence_drill *d, struct step *s, const struct fence_checks *k)
+int fence_drill_check_identity(const struct view *view, const char *fencer, const char *host,
+                               struct err *err)
 {
+    const struct view_host *own = view_find(view, fencer), *target = view_find(view, host);
+    const struct bmc_checkers checkers = {.hosts = &own, .n = 1, .view = view};
+    struct bmc_state bmc =
+        bmc_state_get(&checkers, host, target != NULL ? target->capability : NULL);
+    if (bmc.result == BMC_PENDING)
+        return err_set(err, ERR_STALE,
+                       "%s has not read the identity of the BMC of %s yet; run the drill again",
+                       fencer, host);
+    if (bmc.result == BMC_MISMATCH)
+        return err_set(err, ERR_CONFLICT,
+                       "the BMC that %s has for %s belongs to another machine (%s); correct the "
+                       "device's address",
+                       fencer, host, bmc.why.msg);
+    return 0;
+}
+
+/* Returns false while the drill waits for the BMC's identity, and after it has failed. */
+static bool may_control_host(struct fence_drill *d, const struct fence_context *c)
+{
+    struct step *s = c->step;
+    struct err why;
+    msec waited = s->now.mono - d->stage_at;
+    /* An older observation may describe the device's previous address. */
+    if (waited <= LIST_MS && !reports_is_awake(view_find(c->view, s->conf->host), s, d->stage_at))
+        return false;
+    int rc = fence_drill_check_identity(c->view, s->conf->host, host_of(d), &why);
+    if (rc == 0 || (rc == -ERR_STALE && waited <= IDENTITY_MS))
+        return rc == 0;
+    fence_text(d->failure, "%s", why.msg);
+    fail(d, s);
+    return false;
+}
+
+static void begin(struct fence_drill *d, const struct fence_context *c,
+                  const struct fence_checks *k)
+{
+    struct step *s = c->step;
     const struct fence_vote *intent = fence_poll_find(&d->poll, s, has_intent, NULL);
     if (intent != NULL && fence_poll_majority(&d->poll, s, has_intent, intent->answer->device)) {
         snprintf(d->id, sizeof d->id, "%s", intent->answer->device);
@@ -277,7 +320,7 @@ static void begin(struct fence_drill *d, struct step *s, const struct fence_chec
             fail(d, s);
     } else if (intent == NULL &&
                (k->listed_at >= d->stage_at || s->now.mono - d->stage_at > LIST_MS) &&
-               (lacks_devices(d, s, k) || is_safe(d, s))) {
+               (lacks_devices(d, s, k) || (is_safe(d, s) && may_control_host(d, c)))) {
         take_devices(d, s, k->report);
     }
 }
@@ -312,10 +355,12 @@ static void wait_for_return(struct fence_drill *d, struct step *s)
         fail(d, s);
 }
 
-static void advance(struct fence_drill *d, struct step *s, const struct fence_checks *k)
+static void advance(struct fence_drill *d, const struct fence_context *c,
+                    const struct fence_checks *k)
 {
+    struct step *s = c->step;
     if (d->stage == STAGE_BEGIN) {
-        begin(d, s, k);
+        begin(d, c, k);
     } else if (d->stage == STAGE_GRANT) {
         if (is_safe(d, s) && fence_poll_majority(&d->poll, s, has_intent, d->id)) {
             d->incarnation = d->pong->incarnation;
@@ -340,7 +385,7 @@ static void tell(struct fence_drill *d, const struct fence_context *c)
         const char *text;
         Skein__FenceVerb verb;
     } stages[] = {
-        [STAGE_BEGIN] = {"checking that the host is idle", 0},
+        [STAGE_BEGIN] = {"checking that the host is idle, and the identity of its BMC", 0},
         [STAGE_STATUS_ON] = {"querying the power status", 0},
         [STAGE_GRANT] = {"powering the host off", FENCE_VERB(GRANT)},
         [STAGE_OFF] = {"powering the host off", 0},
@@ -380,7 +425,7 @@ bool fence_drill_step(struct fence_drill *d, const struct fence_context *c,
     if (!host_is_off && (abandoned || closed))
         return false;
     fence_poll_tick(&d->poll, s);
-    advance(d, s, k);
+    advance(d, c, k);
     if (s->now.mono >= d->ping_at) {
         d->ping_at = s->now.mono + PING_EVERY_MS;
         fence_ping(s, host_of(d));

@@ -157,6 +157,9 @@ bool fence_loss_step(struct fence_loss *l, const struct fence_context *c,
                      const struct fence_checks *k);
 
 struct fence_drill *fence_drill_new(const struct fence_context *c, const Skein__FenceOrder *order);
+/* Judges the fencer's own record of the host's BMC. Fails with ERR_STALE until its first check. */
+int fence_drill_check_identity(const struct view *view, const char *fencer, const char *host,
+                               struct err *err);
 void fence_drill_free(struct fence_drill *d);
 struct fence_poll *fence_drill_poll(struct fence_drill *d);
 void fence_drill_ordered(struct fence_drill *d, const struct step *s);
