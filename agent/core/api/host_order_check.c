@@ -91,6 +91,22 @@ static int check_quorum_remains(const struct departures *d, struct seat_change c
                    voter, absent, voter);
 }
 
+/* A host that is off already takes nothing more away. */
+static int check_nothing_depends_on(struct departures *d, const struct seat_change *change,
+                                    struct err *err)
+{
+    struct err why;
+    for (size_t i = 0; i < change->n_leaving; i++)
+        departures_add(d, change->leaving[i]);
+    for (size_t i = 0; i < change->n_leaving; i++) {
+        const char *host = change->leaving[i];
+        if (reports_are_recent(view_find(d->view, host), d->step) &&
+            departure_check(d, host, DEPARTURE_MAINTENANCE, &why) < 0)
+            return err_set(err, ERR_CONFLICT, "%s; to go ahead anyway, use --force", why.msg);
+    }
+    return 0;
+}
+
 static int check_maintenance(const struct api_context *c, const struct admin_command *order,
                              msec since, struct err *err)
 {
@@ -116,7 +132,9 @@ static int check_maintenance(const struct api_context *c, const struct admin_com
     if (check_sleeper_is_spare(&d, &change, err) < 0)
         return -(int)err->code;
     change.answers = &answers;
-    return check_quorum_remains(&d, change, err);
+    if (check_quorum_remains(&d, change, err) < 0)
+        return -(int)err->code;
+    return check_nothing_depends_on(&d, &change, err);
 }
 
 /* ---- the return to service ---- */

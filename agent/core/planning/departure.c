@@ -3,6 +3,7 @@
 #include "agent/core/fleet/bmc_state.h"
 #include "agent/core/fleet/wake_on_lan.h"
 #include "agent/core/fleet/woken_host.h"
+#include "agent/core/model/connectivity.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/permits/stopped_vms.h"
@@ -134,13 +135,31 @@ bool departure_host_stays_awake(const struct state *state, const struct view_hos
            check_no_duty(state, host, &duty) < 0;
 }
 
-static int check_update_may_stop_guest(const struct departures *d, const struct view_host *h,
-                                       struct err *err)
+static int check_may_stop_other_guest(const struct departures *d, const struct view_host *h,
+                                      struct err *err)
 {
+    if (h->capability == NULL || h->capability->other_guest == NULL)
+        return 0;
     if (departure_host_has_tag(d->state, h->name, h->capability, OTHER_GUESTS_TAG, "ignore"))
         return 0;
     return err_set(err, ERR_UNAVAILABLE, "%s, or run: %s", h->capability->other_guest,
                    SHELL("skein host tag %s " OTHER_GUESTS_TAG "=ignore", h->name));
+}
+
+/* The guest's network is known to work on this host, so the guest must be able to return. */
+static int check_no_guest_is_silent(const struct departures *d, const struct view_host *h,
+                                    enum err_code code, struct err *err)
+{
+    for (size_t i = 0; h->capability != NULL && i < h->capability->n_silent_guests; i++) {
+        const Skein__SilentGuest *guest = h->capability->silent_guests[i];
+        const Skein__VmDetail *vm = connectivity_silent_vm(d->view, guest, d->step->now.wall);
+        if (vm != NULL)
+            return err_set(err, code,
+                           "VM %s has not answered since it left for %s; repair that host's "
+                           "network, or migrate the VM back",
+                           vm->name, guest->host);
+    }
+    return 0;
 }
 
 /* Unlike a duty, this work ends, so it does not attract a vote. */
@@ -154,12 +173,13 @@ static int check_no_own_work(const struct departures *d, const struct view_host 
         return err_set(err, code, "%s", h->capability->own_work);
     if (stopped_vms_check_holds(state_admin(d->state), h->vms, h->n_vms, &d->step->now, &hold) < 0)
         return err_set(err, code, "%s", hold.msg);
-    const char *other_guest = h->capability != NULL ? h->capability->other_guest : NULL;
+    if (check_no_guest_is_silent(d, h, code, err) < 0)
+        return -(int)err->code;
     /* An update may itself have shut VMs down, and those should start again. */
     if (kind == DEPARTURE_UPDATE)
-        return other_guest != NULL ? check_update_may_stop_guest(d, h, err) : 0;
-    if (other_guest != NULL)
-        return err_set(err, code, "%s", other_guest);
+        return check_may_stop_other_guest(d, h, err);
+    if (h->capability != NULL && h->capability->other_guest != NULL)
+        return err_set(err, code, "%s", h->capability->other_guest);
     /* Another standby would record the changed state as the right one. */
     if (woken_host_check(h, d->state, d->step, err) < 0)
         return -(int)err->code;
@@ -189,7 +209,15 @@ static int check_fencer_remains(const struct departures *d, const char *host, st
     return err_set(err, ERR_UNAVAILABLE, "it is the last fencer that is up");
 }
 
-static int check_storage_remains(const struct departures *d, const char *host, const char *service,
+/* A host in maintenance does not count, because it can be powered off at any time. */
+static bool stays_in_service(const struct departures *d, const struct view_host *h,
+                             const char *departing)
+{
+    return remains(d, h, departing) &&
+           admin_host_state(state_admin(d->state), h->name) != SKEIN__HOST_STATE__HOST_MAINTENANCE;
+}
+
+static int check_service_remains(const struct departures *d, const char *host, const char *service,
                                  struct err *err)
 {
     bool is_replicated = strcmp(service, "Ceph") == 0 || strcmp(service, "Gluster") == 0;
@@ -197,7 +225,7 @@ static int check_storage_remains(const struct departures *d, const char *host, c
         return refuse_storage(host, service, err);
     FOR_EACH_VIEW_HOST (other, d->view) {
         size_t n = count_served_storage(d->state, other);
-        if (n > 0 && strcmp(other->name, host) != 0 && !remains(d, other, host) &&
+        if (n > 0 && strcmp(other->name, host) != 0 && !stays_in_service(d, other, host) &&
             texts_contain_n(other->capability->serves, n, service))
             return err_set(err, ERR_UNAVAILABLE,
                            "it serves %s storage, and %s, which does too, is away", service,
@@ -206,14 +234,20 @@ static int check_storage_remains(const struct departures *d, const char *host, c
     return 0;
 }
 
+static int check_storage_remains(const struct departures *d, const struct view_host *h,
+                                 struct err *err)
+{
+    for (size_t i = 0; i < count_served_storage(d->state, h); i++)
+        if (check_service_remains(d, h->name, h->capability->serves[i], err) < 0)
+            return -(int)err->code;
+    return 0;
+}
+
 /* For a short absence, it is enough that other hosts cover the duties. */
 static int check_duties_are_covered(const struct departures *d, const struct view_host *h,
                                     struct err *err)
 {
-    for (size_t i = 0; i < count_served_storage(d->state, h); i++)
-        if (check_storage_remains(d, h->name, h->capability->serves[i], err) < 0)
-            return -(int)err->code;
-    if (check_quorum_remains(d, h->name, err) < 0)
+    if (check_storage_remains(d, h, err) < 0 || check_quorum_remains(d, h->name, err) < 0)
         return -(int)err->code;
     return check_fencer_remains(d, h->name, err);
 }
@@ -246,13 +280,10 @@ bool departure_can_wake(const Skein__HostCapability *waker, const char *host,
            wake_on_lan_reaches(waker, sleeper);
 }
 
-/* A host in maintenance does not count, because it can be powered off at any time. */
 static bool is_waker(const struct departures *d, const struct view_host *h, const char *host,
                      const char *departing)
 {
-    return remains(d, h, departing) && strcmp(h->name, host) != 0 &&
-           admin_host_state(state_admin(d->state), h->name) !=
-               SKEIN__HOST_STATE__HOST_MAINTENANCE &&
+    return stays_in_service(d, h, departing) && strcmp(h->name, host) != 0 &&
            departure_can_wake(h->capability, host,
                               departure_find_capability(d->view, d->state, host));
 }
@@ -344,9 +375,22 @@ static int check_vote(const struct departures *d, const char *host, enum departu
     return 0;
 }
 
+static int find_obstacle_to_maintenance(const struct departures *d, const struct view_host *h,
+                                        struct err *err)
+{
+    if (check_storage_remains(d, h, err) < 0 || check_may_stop_other_guest(d, h, err) < 0)
+        return -(int)err->code;
+    if (check_no_guest_is_silent(d, h, ERR_CONFLICT, err) < 0 ||
+        check_fencer_remains(d, h->name, err) < 0)
+        return -(int)err->code;
+    return check_sleepers_keep_waker(d, h, err);
+}
+
 static int find_obstacle(const struct departures *d, const struct view_host *h,
                          enum departure_kind kind, struct err *err)
 {
+    if (kind == DEPARTURE_MAINTENANCE)
+        return find_obstacle_to_maintenance(d, h, err);
     if (check_vote(d, h->name, kind, err) < 0)
         return -(int)err->code;
     if (kind == DEPARTURE_STANDBY && check_no_duty(d->state, h, err) < 0)

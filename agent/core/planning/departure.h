@@ -1,4 +1,4 @@
-/* departure.h - the check before a host goes away, for standby and rolling updates. Pure.
+/* departure.h - the check before a host goes away. Pure.
  *
  *   Condition                       Standby            Wake test or update
  *   the host is a voter             sleeping_voter.h   an update needs a quorum without it
@@ -8,8 +8,12 @@
  *   it serves other storage         refused            refused
  *   it runs a guest outside libvirt refused            a wake test is refused
  *   it has changed since a standby  refused            a wake test is refused
+ *   a guest from it is silent       refused            refused
  *   only it can wake a sleeper      refused            refused
  *   no remaining host can wake it   refused            a wake test is refused
+ *
+ * Maintenance is checked like an update, but host_order_check.h judges its quorum, and the user
+ * judges the host's own work.
  *
  * The host itself then runs the operator's script (agent/io/host/departure_hook.h).
  * ERR_UNAVAILABLE marks an obstacle that can end by itself, ERR_STALE a BMC whose first check is
@@ -24,7 +28,12 @@
 /* With the value "ignore", this host tag states that nothing depends on the host's storage. */
 #define DEPARTURE_STORAGE_TAG "storage.served"
 
-enum departure_kind { DEPARTURE_STANDBY, DEPARTURE_WAKE_TEST, DEPARTURE_UPDATE };
+enum departure_kind {
+    DEPARTURE_STANDBY,
+    DEPARTURE_WAKE_TEST,
+    DEPARTURE_UPDATE,
+    DEPARTURE_MAINTENANCE,
+};
 
 struct probe_round;
 

@@ -1,6 +1,7 @@
 /* The check before a host goes away. hv1 is the only voter, and each host has 10 cores. */
 #include "agent/core/planning/departure.h"
 
+#include "agent/core/fence/fence_priv.h"
 #include "agent/core/fleet/bmc_state.h"
 #include "agent/core/planning/sleeping_voter.h"
 #include "agent/core/planning/voter_safety.h"
@@ -272,13 +273,70 @@ static void only_replicated_storage_survives_an_update(void **state _unused_)
     expect(&f, DEPARTURE_UPDATE, NULL);
     f.leaving = "hv3";
     expect(&f, DEPARTURE_UPDATE, "hv3, which does too, is away");
+    expect(&f, DEPARTURE_MAINTENANCE, "hv3, which does too, is away");
     service = (char *)"NFS";
+    expect(&f, DEPARTURE_MAINTENANCE, "serves NFS");
     expect(&f, DEPARTURE_UPDATE, "skein host tag hv4 storage.served=ignore");
     Skein__Tag *tag = codec_new_tag(DEPARTURE_STORAGE_TAG, "ignore");
     f.hosts[3].tags = &tag;
     f.hosts[3].n_tags = 1;
     expect(&f, DEPARTURE_STANDBY, NULL);
     skein__tag__free_unpacked(tag, NULL);
+}
+
+static void maintenance_stops_no_other_guest(void **state _unused_)
+{
+    struct cluster_facts f = make_facts("command");
+    f.hosts[3].own_work = (char *)"it runs a package manager";
+    expect(&f, DEPARTURE_MAINTENANCE, NULL);
+    f.hosts[3].other_guest = (char *)"it runs a container of Incus";
+    expect(&f, DEPARTURE_MAINTENANCE, "Incus");
+}
+
+static void a_silent_guest_keeps_its_former_host_up(void **state _unused_)
+{
+    struct cluster_facts f = make_facts("command");
+    Skein__SilentGuest guest = SKEIN__SILENT_GUEST__INIT, *guests = &guest;
+    guest.uuid = (char *)"00000000-0000-4000-8000-000000000001";
+    guest.host = (char *)"hv2";
+    f.hosts[3].silent_guests = &guests;
+    f.hosts[3].n_silent_guests = 1;
+    expect(&f, DEPARTURE_STANDBY, "has not answered since it left for hv2");
+    expect(&f, DEPARTURE_UPDATE, "has not answered");
+    expect(&f, DEPARTURE_MAINTENANCE, "has not answered");
+    f.is_stopped = true;
+    expect(&f, DEPARTURE_MAINTENANCE, NULL);
+}
+
+static void a_drill_needs_the_identity_of_the_bmc(void **state _unused_)
+{
+    struct cluster_facts f = make_facts("bmc");
+    Skein__BmcStatus status = SKEIN__BMC_STATUS__INIT, *statuses = &status;
+    _cleanup_(machine_freep) Skein__Machine *own = machine_new(NULL, "SN4711", NULL);
+    _cleanup_(machine_freep) Skein__Machine *other = machine_new(NULL, "SN4712", NULL);
+
+    const struct {
+        enum bmc_result result;
+        Skein__Machine *machine;
+        int rc;
+    } cases[] = {{BMC_PENDING, NULL, -ERR_STALE},
+                 {BMC_OK, other, -ERR_CONFLICT},
+                 {BMC_OK, own, 0},
+                 {BMC_OK, NULL, 0}};
+
+    f.hosts[3].machine = own;
+    f.hosts[0].bmc_statuses = &statuses;
+    f.hosts[0].n_bmc_statuses = 1;
+    status.host = f.hosts[3].host;
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct err err;
+        CODEC_SET(&status, result, cases[i].result);
+        status.machine = cases[i].machine;
+        struct view *view = make_view(&f);
+        assert_int_equal(fence_drill_check_identity(view, "hv1", "hv4", &err), cases[i].rc);
+        assert_int_equal(fence_drill_check_identity(view, "hv1", "hv3", &err), 0);
+        view_free(view);
+    }
 }
 
 static void the_remaining_hosts_must_carry_the_load(void **state _unused_)
@@ -377,6 +435,9 @@ int main(void)
         cmocka_unit_test(a_voter_without_the_bmc_matters_below_two_wakers),
         cmocka_unit_test(the_issuer_leaves_only_briefly),
         cmocka_unit_test(only_replicated_storage_survives_an_update),
+        cmocka_unit_test(maintenance_stops_no_other_guest),
+        cmocka_unit_test(a_silent_guest_keeps_its_former_host_up),
+        cmocka_unit_test(a_drill_needs_the_identity_of_the_bmc),
         cmocka_unit_test(the_remaining_hosts_must_carry_the_load),
         cmocka_unit_test(one_host_stays_awake_in_a_segment_without_a_voter),
     };
