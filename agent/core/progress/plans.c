@@ -3,9 +3,25 @@
 
 #include "agent/core/progress/progress.h"
 #include "agent/core/state/later_plans.h"
+#include "proto/base/cause.h"
 
 #define PLAN(name) SKEIN__PLAN_STATE__PLAN_##name
 #define ACTION(name) SKEIN__ACTION_STATE__ACTION_##name
+
+/* A migration that has cut its guest off is complete, but is no success. */
+static bool describe_silent_guest(const struct plan *p, struct progress *ret)
+{
+    for (const struct plan_item *item = p->items; item < p->items + p->body->n_moves; item++) {
+        if (item->report == NULL || !text_is(item->report->cause, CAUSE_GUEST_SILENT))
+            continue;
+        progress_set_for_plan(ret, PROGRESS_PLAN_FAILED, p,
+                              "VM %s has migrated to %s, but has stopped answering there",
+                              item->move->vm, item->move->to);
+        ret->remedy = "repair that host's network, or run: skein plan rollback PLAN";
+        return true;
+    }
+    return false;
+}
 
 static void describe_end(const struct plan *p, struct progress *ret)
 {
@@ -18,6 +34,8 @@ static void describe_end(const struct plan *p, struct progress *ret)
         {PLAN(EXPIRED), PROGRESS_EXPIRED},       {PLAN(SUPERSEDED), PROGRESS_SUPERSEDED},
     };
 
+    if (p->state == PLAN(SUCCEEDED) && describe_silent_guest(p, ret))
+        return;
     enum progress_code code = PROGRESS_PLAN_FAILED;
     for (size_t i = 0; i < ARRAY_SIZE(ends); i++)
         if (ends[i].state == p->state)

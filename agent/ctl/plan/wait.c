@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/progress_watch.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
@@ -41,8 +42,13 @@ int wait_for_plan(const struct cli *cli, const char *id, const struct wait_args 
     if (rc < 0)
         return cli_failed(&err);
     const char *state = text_or(doc, "state", "?");
-    if (strcmp(state, "SUCCEEDED") == 0 ||
-        (args->wanted != NULL && strcmp(state, args->wanted) == 0))
+    bool is_complete = strcmp(state, "SUCCEEDED") == 0;
+    if (is_complete && progress_has_state(json_at(doc, "plan_progress"), "failed")) {
+        _cleanup_(freep) char *why = progress_describe(json_at(doc, "plan_progress"));
+        err_set(&err, ERR_CONFLICT, "%s", why);
+        return cli_failed(&err);
+    }
+    if (is_complete || text_is(args->wanted, state))
         return 0;
     _cleanup_(freep) char *whole = text_state_of(doc);
     err_set(&err, strcmp(state, "CANCELLED") == 0 ? ERR_CANCELLED : ERR_CONFLICT,
