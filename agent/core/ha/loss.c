@@ -308,6 +308,8 @@ void ha_request_restart(struct ha *ha, const char *uuid, const char *user, struc
  * running the VM, that host reports it again. */
 static void acknowledge(struct ha *ha, const char *uuid, const char *user, struct ha_time now)
 {
+    if (ha_vm(ha, uuid) == NULL) /* the command names a deleted VM twice */
+        return;
     Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
     while (vm->n_holders > 0)
         skein__vm_holder__free_unpacked(vm->holders[--vm->n_holders], NULL);
@@ -316,6 +318,12 @@ static void acknowledge(struct ha *ha, const char *uuid, const char *user, struc
     Skein__ClusterTurn turn = desired_get_turn(vm);
     if (turn == CLUSTER_TURN(NONE) || turn == CLUSTER_TURN(START))
         desired_set(vm, desired_make(DESIRED(OFF), DECIDED_BY(USER), user), now);
+    /* The user confirms that the VM was deleted. A former host must still clean up after it. */
+    bool is_needed = vm->protect && vm->n_former_hosts > 0;
+    if (vm->missing && vm->desired->target == DESIRED(OFF) && !is_needed) {
+        ha_delete(ha, vm, now);
+        return;
+    }
     HA_SET(vm, missing, 0);
     ha_commit(ha, vm, now);
 }

@@ -384,7 +384,8 @@ static bool may_exist_elsewhere(const Skein__VmRecord *vm, const Skein__VmReport
     /* Another manager accounts for its own VMs, and whole.h for those of a backup. */
     if (text_is(vm->obstacle, HA_OBSTACLE_MANAGED) || vm->unverified)
         return false;
-    if (!r->unexplained || vm->desired->target == DESIRED(OFF))
+    /* The record may have the last definition of a VM whose host was reinstalled. */
+    if (!r->unexplained)
         return false;
     return !is_transient(vm); /* such a VM disappears whenever it ends */
 }

@@ -4,6 +4,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/finding.h"
+#include "agent/ctl/common/output.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/cmd_cluster.h"
 #include "agent/ctl/orders/force.h"
@@ -11,6 +12,7 @@
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/ha_options.h"
 #include "planner/core/model/tag_list.h"
+#include "proto/base/console_password.h"
 #include "proto/base/names.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
@@ -354,8 +356,8 @@ static CLI_COMMAND(
     "usage: skein ha acknowledge VM...\n"
     "       skein ha acknowledge --host HOST\n\n"
     "Accept that VMs are down. The VMs are recorded as stopped, so Skein neither reports nor\n"
-    "restarts them. Their definitions stay in the inventory. This also works while high\n"
-    "availability is disabled. Requires the operator or admin role.\n\n",
+    "restarts them. Their definitions stay in the inventory, unless their host no longer has\n"
+    "them. This also works without high availability. Requires the operator or admin role.\n\n",
     OPTION("--host HOST", a.host,
            "all VMs of this host that are down or in an unknown state;\n"
            "protected VMs first need proof that the host is off"),
@@ -372,8 +374,8 @@ static CLI_PLAIN_COMMAND(
     cmd_definition, (.name = "ha definition", .formats = CLI_JSON, .min = 1, .max = 1),
     "usage: skein ha definition [-o json] VM\n\n"
     "Print the libvirt XML of a VM, as its host last reported it to the voters. This also works\n"
-    "while the host is down and while high availability is disabled. The XML contains no console\n"
-    "password. Before you start the VM on another host, make sure that its old host is off.\n",
+    "while the host is down and without high availability. A console that had a password gets a\n"
+    "random one. Before you start the VM on another host, make sure that its old host is off.\n",
     EXAMPLES("  skein ha definition db1 > db1.xml\n"))
 {
     _cleanup_json_ json_t *ha = NULL, *doc = NULL;
@@ -382,6 +384,12 @@ static CLI_PLAIN_COMMAND(
         vm_find(json_object_get(ha, "vms"), cli->operands[0], &vm, err) < 0 ||
         cli_http_get_json(cli, &doc, err, "/v1/vms/%s/definition", text_or(vm, "uuid", "?")) < 0)
         return cli_failed(err);
+    if (json_path_is_true(doc, "had_console_password")) {
+        _cleanup_(freep) char *closed = console_password_add(text_of(doc, "xml"));
+        REQUIRE(closed != NULL); /* getrandom() does not fail for a few bytes */
+        json_object_set_new(doc, "xml", json_string(closed));
+        output_make_private();
+    }
     if (cli->format == CLI_JSON) {
         cli_print_json(doc);
         return 0;
@@ -390,10 +398,6 @@ static CLI_PLAIN_COMMAND(
         if ((unsigned char)*c >= ' ' || *c == '\n' || *c == '\t') /* XML allows no others */
             putchar(*c);
     putchar('\n');
-    if (json_is_true(json_object_get(doc, "had_console_password")))
-        fputs("warning: the VM had a console password, which is not stored; set passwd in "
-              "<graphics> before you start the VM\n",
-              stderr);
     return 0;
 }
 

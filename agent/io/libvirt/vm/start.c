@@ -1,5 +1,4 @@
 /* start.c - describes and starts a VM, and removes a copy that belongs to another host. */
-#include <sys/random.h>
 #include <unistd.h>
 
 #include "agent/io/config/host_security.h"
@@ -15,6 +14,7 @@
 #include "agent/io/libvirt/vm/gate_probe.h"
 #include "agent/io/libvirt/vm/kept_metadata.h"
 #include "agent/io/libvirt/vm/state.h"
+#include "proto/base/console_password.h"
 #include "proto/base/log.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
@@ -84,28 +84,6 @@ static int describe(virConnectPtr conn, const struct hv_job *job, struct hv_resu
     return 0;
 }
 
-/* Passwords are not replicated, and a console that had one must not be left open. VNC uses at most
- * eight characters. Returns NULL if there is no randomness. */
-static char *with_console_password(const char *definition)
-{
-    static const char letters[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    static const char element[] = "<graphics ";
-    uint8_t random[8];
-    struct buf b = {0};
-    if (getrandom(random, sizeof random, 0) != (ssize_t)sizeof random)
-        return NULL;
-    for (const char *at; (at = strstr(definition, element)) != NULL; definition = at) {
-        at += strlen(element);
-        buf_addf(&b, "%.*spasswd='", (int)(at - definition), definition);
-        for (size_t i = 0; i < sizeof random; i++)
-            buf_addf(&b, "%c", letters[random[i] % (sizeof letters - 1)]);
-        buf_adds(&b, "' ");
-    }
-    buf_adds(&b, definition);
-    return buf_take(&b);
-}
-
 /* libvirt refuses a definition whose UUID it knows under another name. That happens if the VM has
  * left a definition on this host, and was renamed later. */
 static int rename_old_definition(virConnectPtr conn, const struct hv_job *job, struct err *err)
@@ -125,9 +103,8 @@ static int rename_old_definition(virConnectPtr conn, const struct hv_job *job, s
 
 static int define(virConnectPtr conn, const struct hv_job *job, virDomainPtr *ret, struct err *err)
 {
-    _cleanup_(freep) char *text = job->move.console_password
-                                      ? with_console_password(job->definition)
-                                      : xstrdup(job->definition);
+    _cleanup_(freep) char *text = job->move.console_password ? console_password_add(job->definition)
+                                                             : xstrdup(job->definition);
     if (text == NULL)
         return err_set(err, ERR_IO, "cannot generate a console password for VM %s", job->move.vm);
     if (job->move.restarts && rename_old_definition(conn, job, err) < 0)

@@ -117,6 +117,19 @@ static void only_an_observed_deletion_ends_the_record(void **arg)
     expect(f, DESIRED(OFF), false, "hv2");
 }
 
+static void a_reinstalled_host_leaves_the_record_of_a_shut_off_vm(void **arg)
+{
+    struct fixture *f = *arg;
+    const struct ha_command command = {.verb = HA_ACKNOWLEDGE, .uuids = {DEV, DEV}, .n_uuids = 2};
+    struct err err = {0};
+    report(f, "hv1", HA_PRESENCE(STOPPED));
+    report_unexplained_absence(f, "hv1");
+    expect(f, DESIRED(OFF), false, "hv1");
+    assert_true(dev(f)->missing);
+    assert_ok(ha_apply_command(f->ha, &command, NULL, f->now, &err), &err);
+    assert_null(dev(f));
+}
+
 static void a_missing_vm_keeps_its_stop(void **arg)
 {
     struct fixture *f = *arg;
@@ -291,6 +304,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_shutdown_changes_the_wish_and_a_crash_does_not),
         TEST(only_an_observed_deletion_ends_the_record),
+        TEST(a_reinstalled_host_leaves_the_record_of_a_shut_off_vm),
         TEST(a_missing_vm_keeps_its_stop),
         TEST(a_stop_outlasts_a_new_definition_only_for_minutes),
         TEST(a_down_vm_follows_its_offline_migration),
