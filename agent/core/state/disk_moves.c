@@ -60,6 +60,18 @@ static bool may_outdate_definition(const Skein__VmRecord *vm, const struct plan_
     return is_undecided || definition->at_ms <= move->report->ended_at_ms;
 }
 
+bool disk_move_is_needed(const struct state *st, const struct plan *p)
+{
+    if (p->body->n_moves == 0 || p->body->moves[0].type != PLAN_COPY_STORAGE)
+        return false;
+    for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++) {
+        const Skein__VmRecord *vm = ha_vm(state_ha(st), i->move->uuid);
+        if (vm != NULL && may_outdate_definition(vm, i))
+            return true;
+    }
+    return false;
+}
+
 int disk_move_check_restart(const struct state *st, const Skein__VmRecord *vm, struct err *err)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, st) {

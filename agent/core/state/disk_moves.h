@@ -13,6 +13,9 @@
 /* Returns true if the VM's stored definition names the copy that this disk move has made. */
 bool disk_move_is_recorded(const struct state *st, const struct plan_item *move);
 
+/* Returns true if disk_move_check_restart() rests on this plan, which must therefore be kept. */
+bool disk_move_is_needed(const struct state *st, const struct plan *p);
+
 /* Fails with ERR_DENIED if the VM may have written to a copy that its stored definition does not
  * name, unless a user has requested the restart since. */
 int disk_move_check_restart(const struct state *st, const Skein__VmRecord *vm, struct err *err);

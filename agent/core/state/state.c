@@ -2,6 +2,7 @@
 #include "agent/core/state/state_priv.h"
 
 #include "agent/core/state/batch.h"
+#include "agent/core/state/disk_moves.h"
 #include "agent/core/state/old_rules.h"
 #include "proto/fence.pb-c.h"
 
@@ -210,6 +211,13 @@ const struct state_change *state_last(const struct state *st)
 
 /* ---- applying ---- */
 
+static bool may_delete(const struct state *st, const struct plan *p)
+{
+    if (!plan_state_ended(p->state))
+        return false;
+    return state_cluster_version(st) < CLUSTER_VERSION_0_8 || !disk_move_is_needed(st, p);
+}
+
 /* Old ended plans go, oldest first. */
 static void retain(struct state *st)
 {
@@ -221,8 +229,8 @@ static void retain(struct state *st)
         }
     for (size_t i = 0; i < st->n_plans; i++) {
         struct plan *p = st->plans[i];
-        if (plan_state_ended(p->state) &&
-            (ended > STATE_ENDED_MAX || (bytes > STATE_ENDED_BYTES && ended > 1))) {
+        bool is_full = ended > STATE_ENDED_MAX || (bytes > STATE_ENDED_BYTES && ended > 1);
+        if (is_full && may_delete(st, p)) {
             ended--;
             bytes -= p->put->body.len;
             timeline_keep_plan(st->timeline, p);

@@ -8,6 +8,7 @@
 #include "agent/core/state/alarms.h"
 #include "agent/core/state/backup.h"
 #include "agent/core/state/cluster.h"
+#include "agent/core/state/disk_moves.h"
 #include "agent/core/state/fence.h"
 #include "agent/core/state/hosts.h"
 #include "agent/core/state/recovery.h"
@@ -507,6 +508,75 @@ static void a_recovery_waits_for_a_host_that_only_another_host_knows(void **arg 
     assert_true(ha_awaits_host_report(ha_host(f.st->ha, "hv6")));
 }
 
+/* hv1 reports vm1 with a definition from before any disk move. */
+static void report_definition(struct fixture *f)
+{
+    char uuid[UUID_SIZE];
+    Skein__VmDefinition definition = SKEIN__VM_DEFINITION__INIT;
+    Skein__VmReport vm = SKEIN__VM_REPORT__INIT, *vms = &vm;
+    Skein__HostStatement statement = SKEIN__HOST_STATEMENT__INIT;
+    vm.uuid = (char *)test_uuid(1, uuid);
+    CODEC_SET(&vm, presence, HA_PRESENCE(RUNS));
+    CODEC_SET(&vm, fingerprint, 1);
+    assert_ok(
+        host_signed_make(&signing_trust, "hv1", &definition.base, f->now, &vm.definition, &f->err),
+        &f->err);
+    CODEC_SET(&statement, sequence, 1);
+    statement.vms = &vms;
+    statement.n_vms = 1;
+    assert_ok(ha_apply_statement(f->st->ha, "hv1", &statement, state_ha_time(f->st), &f->err),
+              &f->err);
+    host_signed_free(vm.definition);
+}
+
+static void move_disk(struct fixture *f)
+{
+    size_t len;
+    struct plan *const *plans;
+    _cleanup_(freep) char *migration = test_body("", "user", 0, NULL, moves, 1, &len);
+    _cleanup_json_ json_t *doc = json_loads(migration, 0, NULL);
+    json_t *action =
+        json_array_get(json_object_get(json_array_get(json_at(doc, "steps"), 0), "actions"), 0);
+    json_object_update_new(action, json_pack("{s:s, s:s, s:{s:s, s:[s], s:s}}", "type",
+                                             "copy-storage", "to", "hv1", "parameters", "mode",
+                                             "storage", "disks", "vda", "pool", "fast"));
+    _cleanup_(freep) char *body = NULL;
+    assert_ok(canon_dump(doc, &body, &len, &f->err), &f->err);
+    json_t *request = test_request(1, "hv1");
+    json_object_set(request, "parameters", json_at(action, "parameters"));
+    assert_ok(said(f, "olga", TRUST_OPERATOR, request), &f->err);
+    assert_ok(apply(f, test_put(f->now, body, len, "olga", state_last(f->st)->request)), &f->err);
+    assert_int_equal(state_plans(f->st, &plans), 1);
+    f->p = plans[0];
+    assert_ok(approve(f), &f->err);
+    assert_ok(change(f, S(ONGOING)), &f->err);
+    assert_ok(permit(f, "s1-0", 1), &f->err);
+    assert_ok(report(f, "s1-0", A(RUNNING)), &f->err);
+    assert_ok(report(f, "s1-0", A(SUCCEEDED)), &f->err);
+    assert_ok(change(f, S(SUCCEEDED)), &f->err);
+}
+
+static void a_disk_move_outlasts_later_plans_until_it_is_recorded(void **arg _unused_)
+{
+    WITH_EMPTY_STATE;
+    char uuid[UUID_SIZE];
+    test_set_cluster_version(f.st, CLUSTER_VERSION_0_8);
+    report_definition(&f);
+    move_disk(&f);
+    for (uint64_t seed = 1; seed <= STATE_ENDED_MAX + 1; seed++) {
+        size_t len;
+        _cleanup_(freep) char *body = test_body("p", "safety", seed, NULL, moves + 1, 1, &len);
+        Skein__Entry *added = test_put(f.now, body, len, NULL, NULL);
+        Skein__Entry *end = test_change(f.now, added->plan->id, S(SUPERSEDED));
+        assert_ok(state_apply(f.st, added, ++f.index, f.term, &f.err), &f.err);
+        assert_ok(state_apply(f.st, end, ++f.index, f.term, &f.err), &f.err);
+        skein_entry_free(added);
+        skein_entry_free(end);
+    }
+    assert_err(disk_move_check_restart(f.st, ha_vm(f.st->ha, test_uuid(1, uuid)), &f.err), &f.err,
+               ERR_DENIED, "outdated image");
+}
+
 static int propose_version(struct fixture *f, uint32_t version)
 {
     Skein__Entry *entry = codec_new_message(&skein__entry__descriptor);
@@ -559,6 +629,7 @@ int main(void)
         cmocka_unit_test(a_refused_or_interrupted_restore_leaves_no_upload),
         cmocka_unit_test(a_recovery_waits_for_hosts_only_without_older_voters),
         cmocka_unit_test(a_recovery_waits_for_a_host_that_only_another_host_knows),
+        cmocka_unit_test(a_disk_move_outlasts_later_plans_until_it_is_recorded),
         cmocka_unit_test(a_freeze_can_leave_ha_working),
         cmocka_unit_test(only_the_start_ends_a_shutdown),
     };
