@@ -2,6 +2,7 @@
  * host uses it, so only one of two concurrent publications can succeed. */
 #include "agent/core/leader/roots.h"
 #include "agent/core/api/api_priv.h"
+#include "agent/core/leader/revocation_check.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 #include "proto/trust_digest.h"
@@ -42,6 +43,11 @@ int api_publish_roots(struct api *api, struct api_context *c, const struct calle
         return 0;
     if (leader_check_publication(c->step, c->view, c->state, &p.roots, p.ancestors, err) < 0 ||
         !api_can_wait(api, err))
+        return -(int)err->code;
+    _cleanup_(freep) char *force = api_query_text(r->query, "force");
+    if (!text_is(force, "1") &&
+        revocation_check_definitions(c->step->conf->trust, c->view, state_ha(c->state), &p.roots,
+                                     c->step->now.wall, err) < 0)
         return -(int)err->code;
     if (trust_digest(p.roots.roster, p.roots.crl) == state_roots(c->state)->digest) {
         api_answer(c, caller, 200, api_publication_answer(&p.roots));

@@ -18,7 +18,7 @@
 struct args {
     const char *directory, *wait, *admin, *key, *certificate, *passphrase_file;
     const char *without[CLI_MANY_MAX + 1];
-    bool retire;
+    bool retire, force;
     const struct cli *cli; /* provides the connection and the default signer */
 };
 
@@ -203,7 +203,7 @@ static int run(struct cli *cli, struct args *args,
     _cleanup_(identity_dir_done) struct identity_dir dir = {
         .cli = cli, .keys = what == replace ? &keys : NULL, .preview.to = stdout};
     _cleanup_(publication_done) struct publication p = {
-        .dir = &dir, .without = args->without, .seconds = WAIT_S};
+        .dir = &dir, .without = args->without, .is_forced = args->force, .seconds = WAIT_S};
     struct err err = {0};
     args->cli = cli;
     if (cli_identity_directory(cli, &args->directory) != 0)
@@ -253,12 +253,13 @@ CLI_COMMAND(
 
 CLI_COMMAND(
     cmd_cert_publish, struct args, a, (.name = "cert publish", .column = 26),
-    "usage: skein cert publish [--directory DIR] [--wait SECONDS]\n\n"
+    "usage: skein cert publish [--directory DIR] [--wait SECONDS] [--force]\n\n"
     "Distribute the revocation list and the roster from the identity directory to the cluster.\n"
     "The command waits until all hosts hold exactly these documents. It fails if they were not\n"
     "derived from the cluster's, because they would then undo other changes.\n\n",
     OPTION("--directory DIR", a.directory, "the identity directory (default: from the context)"),
     OPTION("--wait SECONDS", a.wait, "how long to wait for all hosts (default: 300)"),
+    OPTION("--force", a.force, "even if the quorum or an absent host's VM definitions are lost"),
     EXAMPLES("  skein cert revoke --directory /media/usb/dc1 5D0A63F1C2B34E55A1B2C3D4E5F60718\n"
              "  skein cert publish --directory /media/usb/dc1\n"))
 {

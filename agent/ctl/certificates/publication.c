@@ -36,7 +36,7 @@ static int call_with_retries(const struct identity_dir *dir, const char *path, c
 
 /* ---- sending ---- */
 
-static int post(const struct identity_dir *dir, const struct authority *a, const json_t *ancestors,
+static int post(const struct publication *p, const struct authority *a, const json_t *ancestors,
                 struct err *err)
 {
     _cleanup_json_ json_t *answer = NULL;
@@ -44,7 +44,9 @@ static int post(const struct identity_dir *dir, const struct authority *a, const
         "{s:s, s:s, s:s, s:s, s:O}", "machines", a->machines_document, "people", a->people_document,
         "crl", a->crl, "roster", a->roster_text, "ancestors", ancestors);
     _cleanup_(freep) char *text = json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS);
-    return call_with_retries(dir, "/v1/roots", text, &answer, err);
+    bool is_forced = p->is_forced || (p->without != NULL && p->without[0] != NULL);
+    return call_with_retries(p->dir, is_forced ? "/v1/roots?force=1" : "/v1/roots", text, &answer,
+                             err);
 }
 
 /* The agents cannot always tell whether a roster of unknown origin undoes a removal. */
@@ -68,13 +70,13 @@ static void warn_of_unknown_origin(const struct identity_dir *dir, const struct 
     }
 }
 
-static int send_documents(struct identity_dir *dir, const struct authority *a, struct err *err)
+static int send_documents(const struct publication *p, const struct authority *a, struct err *err)
 {
     _cleanup_json_ json_t *ancestors = lineage_get_ancestors(a);
     /* An admin with a recovered key may publish, but cannot read anything yet. */
-    if (dir->is_connected)
-        warn_of_unknown_origin(dir, a, ancestors);
-    return post(dir, a, ancestors, err);
+    if (p->dir->is_connected)
+        warn_of_unknown_origin(p->dir, a, ancestors);
+    return post(p, a, ancestors, err);
 }
 
 /* Restores the roster that this command started from. Returns true if it did. A change of the root
@@ -102,7 +104,7 @@ int publication_send(struct publication *p, struct err *err)
     /* The cluster may have changed while the command waited at a prompt. */
     int rc = identity_dir_update(dir, &a, err);
     if (rc == 0)
-        rc = send_documents(dir, &a, err);
+        rc = send_documents(p, &a, err);
     if (rc == -ERR_CONFLICT && take_back(dir, &a))
         return err_set(err, ERR_STALE,
                        "nothing was changed, because the cluster holds another roster or "

@@ -9,6 +9,7 @@ struct publication {
     struct identity_dir *dir;
     const char *const *without; /* hosts that are not waited for; ends with NULL; may be NULL */
     bool reachable_only;        /* unreachable hosts are not waited for either */
+    bool is_forced;             /* hosts and their VMs may be locked out, as with `without` */
     int seconds;
 
     /* publication_send() sets these members. */

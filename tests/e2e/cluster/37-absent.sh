@@ -26,6 +26,7 @@ done
 check "an operator is told" wait_until 15 eval 'skein status | has "hv4: unreachable for"'
 
 as_user "${SKEIN_BUILD:-$REPO/build}/bin/skein" cert revoke --directory "$CLUSTER/pki" "$CLUSTER/hosts/hv4/pki/skein/host.pem"
+check "its VMs' definitions are not given up unasked" prints "hv4 is absent" fails skein cert publish --directory "$CLUSTER/pki"
 as_user cp "$CLUSTER/pki/crl.pem" "$CLUSTER/hosts/hv1/pki/skein/crl.pem"
 read -r pid _ <"$CLUSTER/hosts/hv1/agent"
 kill -HUP "$pid"

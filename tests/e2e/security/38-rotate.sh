@@ -107,3 +107,5 @@ for serial in $(tool cert list --directory "$PKI" -o json | jq -r '.[] | select(
     tool cert revoke --directory "$PKI" "$serial" >/dev/null 2>&1 || : # some were before
 done
 check "a host that is out is not waited for" on_eye cert publish --directory "$PKI" --wait 60
+tool cert revoke --directory "$PKI" "$STATE/hosts/hv1/issuer/issuer.pem" >/dev/null
+check "an issuer's hosts are not locked out unasked" prints "would lose its quorum" fails on_eye cert publish --directory "$PKI"

@@ -1,6 +1,7 @@
 /* agent_trust.c - what changes while the agent runs of whom it believes and as whom it speaks:
  * roots, revocations and roster, certificates that are renewed; and who has to know. */
 #include "agent/core/api/api.h"
+#include "agent/core/leader/revocation_check.h"
 #include "agent/core/state/state.h"
 #include "agent/io/certificates/ending.h"
 #include "agent/io/certificates/issuer.h"
@@ -196,6 +197,55 @@ static bool is_urgent_revocation(const struct agent *a, const char *crl)
     return false;
 }
 
+static bool accepts_own_signature(const struct agent *a, const struct trust *judge, msec wall)
+{
+    static const uint8_t digest[HASH_SIZE] = {0};
+    const struct trust *own = trust_of(a->trust);
+    _cleanup_(freep) char *signature = NULL;
+    struct err ignored;
+    if (own->sign_as_host(own, a->config->host, digest, wall, &signature, &ignored) < 0)
+        return false;
+    return judge->verify_host(judge, a->config->host, digest, signature, strlen(signature), wall,
+                              &ignored) == 0;
+}
+
+/* The hosts renew their certificates with the same issuer, so this host stands for the others. */
+static int check_issuer_is_unused(const struct agent *a, const struct trust_roots *roots, msec wall,
+                                  struct err *err)
+{
+    const struct trust *own = trust_of(a->trust);
+    const char *serial = a->node_conf->own->capability->certificate_serial;
+    struct trust *next;
+    struct err invalid;
+    if (serial != NULL && revoked_has_serial(roots->crl, serial)) /* the user has named this host */
+        return 0;
+    if (own->follow(own->arg, roots, NULL, wall, &next, &invalid) < 0)
+        return 0;
+    bool locks_out = accepts_own_signature(a, own, wall) && !accepts_own_signature(a, next, wall);
+    own->drop(next);
+    if (!locks_out)
+        return 0;
+    return err_set(err, ERR_DENIED,
+                   "nothing was published, because %s and probably the other hosts still use "
+                   "certificates of a revoked issuer, so the cluster would lose its quorum; first "
+                   "run skein setup with all hosts, or run: skein cert publish --force",
+                   a->config->host);
+}
+
+/* An urgent revocation does not reach the leader, so this host checks it. */
+static int check_revocations(const struct agent *a, const Skein__ApiCall *call,
+                             const struct trust_roots *roots, struct err *err)
+{
+    _cleanup_(freep) char *force = api_query_text(or_empty(call->query), "force");
+    msec wall = clock_wall();
+    if (text_is(force, "1") || strcmp(roots->crl, agent_get_root_cas(a)->crl) == 0)
+        return 0;
+    if (check_issuer_is_unused(a, roots, wall, err) < 0)
+        return -(int)err->code;
+    return revocation_check_definitions(trust_of(a->trust), node_view(a->node),
+                                        state_ha(node_state(a->node)), roots, wall, err);
+}
+
 enum { FOR_LEADER = 1 };
 
 /* Applies a publication that cannot go through the leader. Returns FOR_LEADER for any other. The
@@ -204,7 +254,8 @@ static int publish_here(struct agent *a, const Skein__ApiCall *call, struct err 
 {
     _cleanup_(publication_done) struct publication p = {0};
     const struct trust *own = trust_of(a->trust);
-    if (api_read_publication(call->body.data, call->body.len, &p, err) < 0)
+    if (api_read_publication(call->body.data, call->body.len, &p, err) < 0 ||
+        check_revocations(a, call, &p.roots, err) < 0)
         return -(int)err->code;
     bool is_urgent = is_urgent_revocation(a, p.roots.crl);
     if (is_urgent) {
