@@ -66,7 +66,7 @@ static const struct kind {
     const char *consequence;      /* with the remedy */
     bool stays;                   /* the entry stays in force on the current hosts */
     handover_function *hand_over; /* NULL: another admin cannot take it over */
-    bool restricts; /* a stolen key may have signed it, so it is taken over only on request */
+    bool needs_consent; /* a stolen key may have signed it, so a script must say what it wants */
 } kinds[] = {
     {HIGH_AVAILABILITY, "/v1/ha", "consent", has_no_problem, .needs = ROLE_ADMIN,
      .consequence = "all fencing and restarts until an admin runs skein ha enable again (skein ha "
@@ -76,7 +76,7 @@ static const struct kind {
      .what = "standing orders",
      .consequence = "their plans need approval until an admin repeats skein policy auto or skein "
                     "order add",
-     .hand_over = handover_orders},
+     .hand_over = handover_orders, .needs_consent = true},
     {STANDING_ORDER, "/v1/orders", "orders", is_for_one_job, "name", .needs = ROLE_ADMIN,
      .what = "standing orders", .consequence = "their plans need approval"},
     {"scheduled-drain", "/v1/orders", "orders", is_scheduled, "name", .needs = ROLE_ADMIN,
@@ -89,10 +89,10 @@ static const struct kind {
      .consequence = "create new ones with skein token create"},
     {"hold", "/v1/holds", "holds", NULL, "vm", .needs = ANY_SIGNER, .what = "holds",
      .consequence = "the VMs can migrate until you run skein vm hold again",
-     .hand_over = handover_holds, .restricts = true},
+     .hand_over = handover_holds, .needs_consent = true},
     {"freeze", "/v1/freezes", "freezes", is_users_freeze, "id", .needs = ANY_SIGNER,
      .what = "freezes", .consequence = "plans can start until you run skein freeze again",
-     .hand_over = handover_freezes, .restricts = true},
+     .hand_over = handover_freezes, .needs_consent = true},
     {"setting", "/v1/config", "settings", NULL, "key", .needs = ROLE_ADMIN, .what = "settings",
      .consequence = "set them again with skein config set", .stays = true,
      .hand_over = handover_settings},
@@ -268,17 +268,9 @@ static void announce(FILE *to, const struct kind *kind, const char *user, const 
     fflush(to);
 }
 
-/* A dry run shows what the same command would do. */
 static bool has_terminal(const struct roster_preview *preview)
 {
     return preview->mode != PREVIEW_UNATTENDED && isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
-}
-
-static bool is_inherited(const struct roster_preview *preview, const struct kind *kind)
-{
-    if (kind->restricts)
-        return preview->takes_over || has_terminal(preview);
-    return kind->hand_over != NULL;
 }
 
 /* Prints the affected items, and appends each of them to one of the two lists. */
@@ -286,7 +278,7 @@ static void show(const struct roster_preview *preview, const struct affected *af
                  bool has_heir, json_t *ends, json_t *taken_over)
 {
     for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
-        bool is_taken = has_heir && is_inherited(preview, &kinds[i]);
+        bool is_taken = has_heir && kinds[i].hand_over != NULL;
         _cleanup_json_ json_t *by_user = json_object();
         JSON_EACH (item, affected->items[i]) {
             json_array_append(is_taken ? taken_over : ends, item);
@@ -309,23 +301,22 @@ static void show(const struct roster_preview *preview, const struct affected *af
 
 /* ---- the handover ---- */
 
-/* The key may have been stolen, so nobody inherits its approval of future plans unasked. */
 static int confirm_handover(const struct roster_preview *preview, const struct affected *affected,
                             struct err *err)
 {
-    const json_t *order = find_item(affected, STANDING_ORDER);
     if (preview->takes_over)
         return 0;
     if (has_terminal(preview) && !confirm("Take these over?"))
         return err_set(err, ERR_CANCELLED,
                        "nothing was signed; to let all of it end, add --no-take-over");
-    if (has_terminal(preview) || order == NULL)
-        return 0;
-    return err_set(err, ERR_CONFLICT,
-                   "nothing was signed, because this change would suspend the automatic policies "
-                   "of %s; run skein user or skein roster with --take-over to keep them under your "
-                   "key, or with --no-take-over to let everything end",
-                   text_of(order, "user"));
+    for (size_t i = 0; i < ARRAY_SIZE(kinds) && !has_terminal(preview); i++)
+        if (kinds[i].needs_consent && json_array_size(affected->items[i]) > 0)
+            return err_set(err, ERR_CONFLICT,
+                           "nothing was signed, because this change would end the %s of %s; run "
+                           "skein user or skein roster with --take-over to keep them under your "
+                           "key, or with --no-take-over to let everything end",
+                           kinds[i].what, text_of(json_array_get(affected->items[i], 0), "user"));
+    return 0;
 }
 
 /* This precedes the roster's change, so that the VMs are protected throughout. */
@@ -335,7 +326,7 @@ static int take_over(const struct roster_preview *preview, const struct change *
     _cleanup_(sign_closep) struct signer *signer =
         sign_borrow_identity(&c->a->cluster, c->admin, "taken over before a change of the roster");
     for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
-        if (!is_inherited(preview, &kinds[i]) || json_array_size(affected->entries[i]) == 0)
+        if (kinds[i].hand_over == NULL || json_array_size(affected->entries[i]) == 0)
             continue;
         if (kinds[i].hand_over(preview->cli, signer, affected->entries[i], err) < 0)
             return err_wrap(err,

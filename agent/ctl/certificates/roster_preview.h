@@ -16,8 +16,8 @@ struct roster_preview {
     const struct cli *cli; /* NULL: the cluster cannot be asked */
     FILE *to;              /* for the changes; warnings go to stderr */
     enum preview_mode mode;
-    /* Without either flag, high availability, settings and tags are taken over. Standing orders
-     * approve future plans, and so need an answer or a flag, as do holds and freezes. */
+    /* Without either flag, high availability, settings and tags are taken over. Standing orders,
+     * holds and freezes need an answer or a flag. */
     bool takes_over; /* --take-over */
     bool
         lets_end; /* --no-take-over, or --force of a revocation: sign nothing, and refuse nothing */

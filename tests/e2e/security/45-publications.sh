@@ -33,9 +33,10 @@ check "she freezes the cluster" ada freeze --for 1h
 check "another admin does too" admin freeze --for 1h
 check "she creates a token" ada token create --host hv9 --root "$PKI/machines.pem"
 ends() { admin user remove --directory "$PKI" -o json "$@" ada 2>/dev/null | jq -r '[.preview.ends[].kind] | join(" ")'; }
-check "a dry run lists all of it" prints "exception token hold freeze" ends --dry-run
+check "a dry run lists all of it" prints "exception token hold freeze" ends --dry-run --no-take-over
 check "and changes nothing" prints ada listed /v1/exceptions '.exceptions[].person'
-check "the removal lists it too" prints "exception token hold freeze" ends
+check "a script must decide about her hold" prints "would end the holds of ada" fails admin user remove --directory "$PKI" ada </dev/null
+check "the removal lists it too" prints "exception token hold freeze" ends --no-take-over
 check "the exception has ended" omits ada listed /v1/exceptions '.exceptions'
 check "the hold has ended" omits ada listed /v1/holds '.holds'
 check "only her freeze has ended" test "$(listed /v1/freezes '.freezes[].person')" = admin
