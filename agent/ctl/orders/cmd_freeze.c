@@ -65,7 +65,7 @@ static int say(const struct cli *cli, const json_t *answer, const char *what)
 struct timed_args {
     struct sign_args sign;
     const char *time, *without;
-    bool keeps_ha, lists, release, ends, local, ignores_overlays;
+    bool keeps_ha, lists, release, ends, local, ignores_overlays, replaces;
 };
 
 CLI_COMMAND(
@@ -193,6 +193,7 @@ CLI_COMMAND(
     OPTION("--release", a.release, "end the hold; skein vm release also ends cooldowns"),
     OPTION("--list", a.lists, "list the active holds; skein vm holds also lists cooldowns"),
     OPTION("--local", a.local, "set or release a local hold"),
+    OPTION("--replace", a.replaces, "with --local: replace the VM's local hold instead of failing"),
     OPTION("--ignore-overlays", a.ignores_overlays,
            "with --local: let the VM migrate with its current overlays for\n"
            "TIME; use this only if no backup is running"),
@@ -217,6 +218,9 @@ CLI_COMMAND(
         return cli_usage(cli, "specify either --for TIME or --release");
     if (!a.release && duration_parse("--for", a.time, HOLD_MAX_S, &seconds, err) < 0)
         return cli_usage(cli, "%s", err->msg);
+    bool adds_hold = a.local && !a.release && !a.ignores_overlays && !a.replaces;
+    if (adds_hold && local_hold_check_none(cli->operands[0], args_now(), err) < 0)
+        return cli_failed(err);
     if (a.local)
         return hold_locally(cli, seconds, a.sign.reason, a.ignores_overlays);
     if ((rc = sign_check(cli, &a.sign)) != 0)

@@ -1,5 +1,6 @@
 #include "agent/ctl/orders/local_hold.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "agent/ctl/common/run.h"
@@ -85,6 +86,23 @@ static void add_attribute(struct buf *b, const char *name, const char *value)
             buf_add(b, value, 1);
     }
     buf_adds(b, "'");
+}
+
+/* A VM has only one local hold, and the first of two jobs to finish would release it. */
+int local_hold_check_none(const char *vm, msec now, struct err *err)
+{
+    _cleanup_(freep) char *definition = NULL;
+    char text[TIME_TEXT_SIZE] = "";
+    msec until;
+    if (read_definition(vm, &definition, err) < 0)
+        return -(int)err->code;
+    const char *hold = strstr(definition, LOCAL_HOLD_URI);
+    if (hold == NULL || sscanf(hold, LOCAL_HOLD_URI "\" until=\"%24[^\"]", text) != 1 ||
+        time_parse(text, &until, &(struct err){0}) < 0 || until <= now)
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "another job holds VM %s until %s; wait for that job, or add --replace", vm,
+                   text);
 }
 
 int local_hold_set(const char *vm, msec until, const char *reason, struct err *err)

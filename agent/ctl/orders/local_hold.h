@@ -9,6 +9,9 @@
 #include "proto/base/err.h"
 #include "proto/base/units.h"
 
+/* Fails if the VM has a local hold that lasts beyond the wall-clock time `now`. */
+int local_hold_check_none(const char *vm, msec now, struct err *err);
+
 /* Holds the VM, given by name or UUID, until the wall-clock time `until`. reason may be NULL. */
 int local_hold_set(const char *vm, msec until, const char *reason, struct err *err);
 

@@ -59,6 +59,7 @@ wait_until 10 guests_seen 2 hv1 >/dev/null
 check "the guide's script backs a VM up" lab exec hv1 sh -c "$(guide_block 1)" backup-vm shop /var/lib/libvirt/images
 check "it leaves no hold" is_free hv1 hv2
 check "a local hold needs no key" skein_on hv1 vm hold --local --for 1h --reason "it's <nightly>; really" shop
+check "a second job does not take it" prints "another job holds" fails skein_on hv1 vm hold --local --for 1m shop
 check "it keeps the VM" waits hv1 hv2
 check "a request is refused with the hold's reason" refuses_migration 10 hv1 "BACKUP.*it's <nightly>" shop hv2
 check "the hold is valid metadata" fails status_has VM_METADATA
