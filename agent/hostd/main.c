@@ -186,8 +186,10 @@ static int run(bool prepares, struct err *err)
         return err_set(err, ERR_NOT_FOUND,
                        "the user " HOSTD_USER " does not exist; run: systemd-sysusers");
     if (prepares) {
-        int rc = config_parse(hostd.config_path, &hostd.config, err);
-        return rc < 0 ? rc : hostd_prepare_directories(hostd.config, user, err);
+        if (config_parse(hostd.config_path, &hostd.config, err) < 0)
+            return -(int)err->code;
+        hostd_protect_secrets(hostd.config, hostd.config_path);
+        return hostd_prepare_directories(hostd.config, user, err);
     }
     mallopt(M_ARENA_MAX, 1); /* one malloc arena saves memory */
     mallopt(M_MMAP_THRESHOLD, LARGE_BLOCK);

@@ -78,6 +78,34 @@ static void share_ca(const char *path)
         log_warn("the agent cannot read %s: %m", path);
 }
 
+static void hide_from_others(const char *path)
+{
+    struct stat st;
+    if (stat(path, &st) < 0 || !S_ISREG(st.st_mode) || (st.st_mode & S_IROTH) == 0)
+        return;
+    if (chmod(path, st.st_mode & (S_IRWXU | S_IRWXG)) < 0)
+        log_warn("%s contains a secret, and every user can read it: %m", path);
+    else
+        log_info("%s contains a secret, so other users can no longer read it", path);
+}
+
+/* The URL of a receiver or an anchor is itself a secret. */
+static bool has_secret(const struct config *config)
+{
+    if (config->notices.n_to > 0 || config->n_report_export > 0 || config->n_audit_anchors > 0)
+        return true;
+    return strchr(config->notices.proxy, '@') != NULL || strchr(config->notices.smtp, '@') != NULL;
+}
+
+void hostd_protect_secrets(const struct config *config, const char *config_path)
+{
+    if (has_secret(config))
+        hide_from_others(config_path);
+    hide_from_others(config->manager_credentials);
+    hide_from_others(config->notices.smtp_password_file);
+    hide_from_others(config->sensors_bmc_password_file);
+}
+
 int hostd_prepare_directories(const struct config *config, const struct passwd *user,
                               struct err *err)
 {

@@ -15,4 +15,8 @@ struct passwd;
 int hostd_prepare_directories(const struct config *config, const struct passwd *user,
                               struct err *err);
 
+/* Takes the access of other users away from the configured files that contain a secret. The agent
+ * does not need it, because skein-hostd opens these files. */
+void hostd_protect_secrets(const struct config *config, const char *config_path);
+
 #endif

@@ -133,8 +133,8 @@ systemd-sysusers skein-agent.conf || :
 # Without the agent, its start gate would refuse every protected VM, and its nftables table every migration.
 %preun agent
 if [ "$1" -eq 0 ]; then
-    # Hosts in standby stay off without the agents.
-    if timeout 10 skein setup --undo --dry-run 2>&1 | grep 'are in standby' >&2; then
+    # Hosts in standby stay off without the agents, and the remaining hosts need a quorum.
+    if timeout 10 skein setup --undo --dry-run 2>&1 | grep SKEIN_FORCE_REMOVAL >&2; then
         exit 1
     fi
     systemctl --quiet --no-reload disable skein-agent.service skein-report.timer || :

@@ -87,21 +87,13 @@ static bool serves_others(const json_t *order)
     return others != NULL && others[0] != '\0';
 }
 
-/* A libvirt that reads its authorities elsewhere believes the other hosts there. */
-static int find_authorities(const json_t *order, struct changes *c, struct err *err)
+/* The agent maintains only the default files, which libvirt also reads at a reload. Takes `own`. */
+static void use_default(char **text, char *own, const char *key, const char *value)
 {
-    _cleanup_(freep) char *path = identity_own_authorities(), *roots = own_roots(order);
-    _cleanup_(freep) char *before = NULL;
-    _cleanup_(buf_done) struct buf missing = {0};
-    if (path == NULL)
-        return 0;
-    if (file_read(path, CONF_MAX, &before, NULL, err) < 0)
-        return err_wrap(err, "libvirt's ca_file");
-    identity_add_missing(roots, before, &missing);
-    identity_add_missing(text_of(order, "authorities"), before, &missing);
-    if (missing.len > 0)
-        c->serve = add(c, path, before, xasprintf("%s\n%s", before, missing.data));
-    return 0;
+    _cleanup_(freep) char *before = own != NULL ? *text : NULL;
+    if (own != NULL)
+        *text = virconf_set(before, key, value);
+    free(own);
 }
 
 /* Debian 13 has it in a package of its own. */
@@ -135,11 +127,8 @@ static int find_libvirt(const json_t *order, enum libvirt_kind kind, struct chan
         return err_wrap(err, "%s", path);
     if (rc < 0)
         return err_wrap(err, "%s has an error that libvirt would reject", path);
-    _cleanup_(freep) char *revocations = identity_own_revocations();
-    if (revocations != NULL) {
-        _cleanup_(freep) char *before = text;
-        text = virconf_set(before, "crl_file", "\"" IDENTITY_CRL "\"");
-    }
+    use_default(&text, identity_own_authorities(), "ca_file", "\"" HOST_PKI "/CA/cacert.pem\"");
+    use_default(&text, identity_own_revocations(), "crl_file", "\"" IDENTITY_CRL "\"");
     c->serve = add(c, path, serve, text);
     if (read_file(LIBVIRT "qemu.conf", &qemu, err) < 0)
         return -(int)err->code;
@@ -233,8 +222,7 @@ int changes_find(const json_t *order, enum libvirt_kind kind, struct changes *re
 {
     struct changes c = {.ports = json_array()};
     if ((!witness_is_ordered(order) &&
-         (find_libvirt(order, kind, &c, err) < 0 || find_listen(kind, &c, err) < 0 ||
-          find_authorities(order, &c, err) < 0)) ||
+         (find_libvirt(order, kind, &c, err) < 0 || find_listen(kind, &c, err) < 0)) ||
         find_names(order, &c, err) < 0 || open_ports_find(order, c.ports, err) < 0) {
         changes_done(&c);
         return -(int)err->code;
@@ -277,7 +265,8 @@ int changes_write(const struct changes *c, struct undo *undo, struct err *err)
 {
     for (size_t i = 0; i < c->n; i++) {
         const struct change *one = &c->items[i];
-        struct stat st = {.st_mode = 0644, .st_gid = FILE_ANY_GROUP};
+        bool may_hold_secrets = strcmp(one->path, HOST_AGENT_CONF) == 0;
+        struct stat st = {.st_mode = may_hold_secrets ? 0600 : 0644, .st_gid = FILE_ANY_GROUP};
         stat(one->path, &st);
         _cleanup_(freep) char *folder =
             strndup(one->path, (size_t)(strrchr(one->path, '/') - one->path));

@@ -357,7 +357,7 @@ CLI_COMMAND(
         cli_print_json(facts);
         return 0;
     }
-    bool is_forced = a.force || is_nonempty(getenv(HOST_IGNORE_STANDBY));
+    bool is_forced = a.force || is_nonempty(getenv(HOST_FORCE_REMOVAL));
     if (a.undo && !many && !is_forced && undo_check_this_host(cli, err) < 0)
         return cli_failed(err);
     return (many ? fleet(cli, &a, err) : this_host(&a, err)) < 0 ? cli_failed(err) : 0;

@@ -334,7 +334,7 @@ int fleet_setup(struct inventory *hosts, const struct fleet_options *o, struct e
     "elif [ -e $kept/loader ] && ! command -v skein >/dev/null; then "                             \
     "$kept/loader --library-path $kept $kept/skein setup --undo " how "; "                         \
     "else skein setup --undo " how "; fi"
-#define IGNORE_STANDBY "export " HOST_IGNORE_STANDBY "=1; "
+#define FORCE_REMOVAL "export " HOST_FORCE_REMOVAL "=1; "
 
 /* Each host judges the quorum, and must know by their names in the cluster who leaves with it. */
 static char *make_undo_preview(const json_t *notes, const struct inventory *hosts)
@@ -369,7 +369,7 @@ static int undo_all(const struct ssh *ssh, struct ssh_task *tasks, size_t n,
     if (host_agree(consent, "Revert these changes and stop the agents?", err) < 0)
         return -(int)err->code;
     /* A refusal at this point would leave some hosts undone. */
-    ssh_all(ssh, IGNORE_STANDBY UNDO("--yes"), tasks, n);
+    ssh_all(ssh, FORCE_REMOVAL UNDO("--yes"), tasks, n);
     if (fleet_failures(tasks, n, err) < 0)
         return -(int)err->code;
     puts("undone; each agent's state was moved to /var/lib/skein/undone-* on its host\nthe "
@@ -390,7 +390,7 @@ int fleet_undo(struct inventory *hosts, const char *directory, enum host_consent
     for (size_t i = 0; i < hosts->n; i++)
         tasks[i].host = &hosts->hosts[i];
     _cleanup_(freep) char *preview =
-        is_forced ? xstrdup(IGNORE_STANDBY UNDO("--dry-run")) : make_undo_preview(notes, hosts);
+        is_forced ? xstrdup(FORCE_REMOVAL UNDO("--dry-run")) : make_undo_preview(notes, hosts);
     int rc = undo_all(&ssh, tasks, hosts->n, consent, preview, err);
     for (size_t i = 0; i < hosts->n; i++)
         ssh_task_done(&tasks[i]);

@@ -66,7 +66,7 @@ int fleet_stop(const char *directory, const char *host, struct err *err)
 {
     /* The cluster stays, and can still wake its hosts. */
     return run_on(directory, host,
-                  "if [ -e " HOST_UNDO " ]; then " HOST_IGNORE_STANDBY
+                  "if [ -e " HOST_UNDO " ]; then " HOST_FORCE_REMOVAL
                   "=1 skein setup --undo --yes; fi && "
                   "systemctl disable --now skein-agent",
                   NULL, err);

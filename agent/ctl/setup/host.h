@@ -22,7 +22,7 @@
 #define HOST_SOCKET "--socket=/run/skein/agent.sock" /* overrides a context on that host */
 #define HOST_NOTHING "nothing to change\n"           /* the whole answer then */
 /* The environment's form of --force, for package managers, and for hosts of any version. */
-#define HOST_IGNORE_STANDBY "SKEIN_IGNORE_STANDBY"
+#define HOST_FORCE_REMOVAL "SKEIN_FORCE_REMOVAL"
 
 enum host_consent { HOST_ASK, HOST_YES, HOST_DRY_RUN };
 

@@ -185,7 +185,8 @@ static int put_files(const json_t *files, struct err *err)
 
 /* ---- authorities of other hosts' libvirt ---- */
 
-void identity_add_missing(const char *authorities, const char *file, struct buf *to)
+/* Appends those of the authorities that the text of a file lacks. */
+static void add_missing(const char *authorities, const char *file, struct buf *to)
 {
     static const char end[] = "-----END CERTIFICATE-----";
     for (const char *at = authorities; (at = strstr(at, "-----BEGIN CERTIFICATE-----")) != NULL;) {
@@ -208,7 +209,7 @@ static int missing_of(const char *authorities, char **ret_file, struct buf *to, 
     *err = (struct err){0};
     if (*ret_file == NULL)
         *ret_file = xstrdup("");
-    identity_add_missing(authorities, *ret_file, to);
+    add_missing(authorities, *ret_file, to);
     return 0;
 }
 

@@ -18,9 +18,6 @@ int identity_read(const char *folder, json_t **ret, struct err *err);
 int identity_install(const json_t *files, const char *authorities, struct undo *undo,
                      struct err *err);
 
-/* Appends those of the authorities that the text of a file lacks. */
-void identity_add_missing(const char *authorities, const char *file, struct buf *to);
-
 /* The file of authorities that this libvirt has in the usual one's place; NULL: none. To be freed.
  */
 char *identity_own_authorities(void);

@@ -3,11 +3,14 @@
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/setup/host.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/quorum.h"
 #include "proto/base/names.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
-/* The packages' removal scripts search for "are in standby". */
+/* The packages' removal scripts recognise a refusal by the variable's name. */
+#define OVERRIDE "go ahead with --force, or with " HOST_FORCE_REMOVAL "=1 before apt or dnf"
+
 static int check_standby(const json_t *hosts, struct err *err)
 {
     _cleanup_(buf_done) struct buf names = {0};
@@ -18,8 +21,7 @@ static int check_standby(const json_t *hosts, struct err *err)
         return 0;
     return err_set(err, ERR_CONFLICT,
                    "these hosts are in standby, and stay off without the voters: %.200s; first run "
-                   "skein power disable && skein host wake --all, or go ahead with skein setup "
-                   "--undo --force, or with " HOST_IGNORE_STANDBY "=1 before apt or dnf",
+                   "skein power disable && skein host wake --all, or " OVERRIDE,
                    names.data);
 }
 
@@ -31,15 +33,13 @@ static bool stays(const json_t *status, const json_t *leaving, const char *host)
 /* Returns true if the voters have a quorum now, and those that stay have none. */
 static bool loses_quorum(const json_t *status, const json_t *leaving)
 {
-    const json_t *voters = json_at(status, "voters");
-    size_t quorum = json_array_size(voters) / 2 + 1, n_up = 0, n_staying = 0;
-    JSON_EACH (voter, voters) {
-        if (!json_path_is_true(voter, "up"))
-            continue;
-        n_up++;
-        n_staying += stays(status, leaving, text_of(voter, "host"));
+    struct quorum_seats now = {0}, then = {0};
+    JSON_EACH (voter, json_at(status, "voters")) {
+        enum quorum_seat seat = json_path_is_true(voter, "up") ? SEAT_UP : SEAT_AWAY;
+        now.n[seat]++;
+        then.n[stays(status, leaving, text_of(voter, "host")) ? seat : SEAT_LEAVING]++;
     }
-    return n_up >= quorum && n_staying < quorum;
+    return quorum_judge(now) == QUORUM_KEPT && quorum_judge(then) != QUORUM_KEPT;
 }
 
 static int check_quorum(const json_t *status, const json_t *hosts, const json_t *leaving,
@@ -53,7 +53,8 @@ static int check_quorum(const json_t *status, const json_t *hosts, const json_t 
         return 0;
     return err_set(err, ERR_CONFLICT,
                    "these hosts would be left without a quorum, so that no protected VM could "
-                   "start there: %.200s; name them too, or use skein host remove, or add --force",
+                   "start there: %.200s; name all hosts in one skein setup --undo, or use skein "
+                   "host remove, or " OVERRIDE,
                    names.data);
 }
 

@@ -116,6 +116,22 @@ static void check_service(const struct check *c)
                     c->host->directory, d->tls_conf);
 }
 
+/* The agent replaces the root CA only in the default file. */
+static void check_authorities(const struct check *c)
+{
+    const struct virconf_entry *own = virconf_find(&c->serves, "ca_file");
+    _cleanup_(freep) char *usual = xasprintf("%s/CA/cacert.pem", c->host->pki);
+    if (own == NULL || strcmp(own->text, usual) == 0)
+        return;
+    _cleanup_(freep) char *remedy = xasprintf(
+        "run skein setup for this host again, or add your CAs to %s, remove ca_file, then %s",
+        usual, c->daemons->restart);
+    finding_add(c->f, "LIBVIRT_UNVERIFIED", remedy,
+                "%s/%s sets ca_file, so libvirt would still trust a retired root CA after its next "
+                "start, and not the new one",
+                c->host->directory, c->daemons->tls_conf);
+}
+
 /* libvirt reads crl_file when it starts, but the default file when the agent reloads it. */
 static void check_revocations(const struct check *c)
 {
@@ -296,6 +312,7 @@ void libvirt_check(const struct libvirt_host *host, struct hv_findings *f)
     read_conf(&c, "qemu.conf", d->restart_qemu, &c.qemu);
     check_list(&c);
     check_service(&c);
+    check_authorities(&c);
     check_revocations(&c);
     check_qemu(&c);
     check_auto_shutdown(&c);

@@ -85,5 +85,5 @@ check "hv2 is off" test -e "$WORK/bmc-hv2/off"
 check "hv1 needs the witness for its quorum" is_refused_with "start there: hv1" desk "skein setup --undo --yes w1 2>&1"
 check "the witness's setup can be undone" desk "skein setup --undo --force --yes w1"
 check "the gate is installed" on hv1 test -e $HOOK
-check "the package is removed" on hv1 dpkg --remove skein-agent
+check "the package is removed" on hv1 env SKEIN_FORCE_REMOVAL=1 dpkg --remove skein-agent
 check "and the gate with it" eval 'on hv1 test ! -e $HOOK && on hv1 virsh destroy web1 && on hv1 virsh start web1'

@@ -102,7 +102,7 @@ check "the guide to fencing allows that" step "skein bmc add"
 check "and the fencers use the same record" wait_until 30 shows 'any(.devices[]; .host == "hv5" and .status == "on")' fence list
 
 remove_load() { ! runs "$1" "large-$1" || on "$1" virsh "destroy large-$1; undefine large-$1"; }
-purge() { on "$1" apt-get purge -qq -y skein-agent skein; }
+purge() { on "$1" env SKEIN_FORCE_REMOVAL=1 apt-get purge -qq -y skein-agent skein; }
 check "the load ends" together "${hosts[*]}" remove_load
 check "a user puts $busy into standby" wait_until 30 skein host standby --yes --wait=300 "$busy"
 check "and it is off" wait_until 30 fails on "$busy" true

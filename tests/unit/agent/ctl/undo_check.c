@@ -28,6 +28,8 @@ static void the_remaining_hosts_keep_their_quorum(void **state _unused_)
 {
     assert_string_equal(refusal("abc", "abc", ""), "");
     assert_non_null(strstr(refusal("abc", "abc", "ab"), "start there: c;"));
+    /* The packages' removal scripts search for this. */
+    assert_non_null(strstr(refusal("abc", "ab", ""), "SKEIN_FORCE_REMOVAL"));
     assert_non_null(strstr(refusal("abc", "abd", ""), "start there: b, d;"));
     assert_non_null(strstr(refusal("a", "ab", ""), "start there: b;"));
     assert_non_null(strstr(refusal("bcd", "abcde", "abc"), "start there: d, e;"));

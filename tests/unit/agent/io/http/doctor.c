@@ -65,6 +65,9 @@ static void what_is_wrong_is_found(void **state)
     write_file(directory, "libvirtd.conf", "crl_file = \"/etc/ssl/virt/crl.pem\"\n");
     doctor_host(&conf, 0, &f);
     assert_true(has(&f, "LIBVIRT_UNVERIFIED"));
+    write_file(directory, "libvirtd.conf", "ca_file = \"/etc/ssl/virt/ca.pem\"\n");
+    doctor_host(&conf, 0, &f);
+    assert_true(has(&f, "LIBVIRT_UNVERIFIED"));
 
     write_file(directory, "libvirtd.conf",
                "tls_no_verify_certificate = 1\nkeepalive_interval = -1\nauth_tls = \"sasl\"\n");
