@@ -395,14 +395,19 @@ void hostd_run_doctor_checks(const struct doctor_conf *conf, struct hv_findings 
 
 bool hostd_get_hung_mount(size_t index, char *ret, size_t size)
 {
+    static _Thread_local char first[HV_NAME_MAX]; /* of the last answer */
     Skein__Hostd__GetHungMount request = SKEIN__HOSTD__GET_HUNG_MOUNT__INIT;
     request.index = (uint32_t)index;
     _cleanup_(hostd_reply_freep) Skein__Hostd__Reply *reply =
         query(&request.base, PERIODIC_WAIT_MS, NULL);
-    if (reply == NULL || reply->hung_mount == NULL)
-        return false;
-    snprintf(ret, size, "%s", reply->hung_mount);
-    return true;
+    if (reply != NULL && index == 0)
+        snprintf(first, sizeof first, "%s", or_empty(reply->hung_mount));
+    /* Without an answer, a mount that was hung still counts as hung. */
+    const char *mount = reply != NULL ? or_empty(reply->hung_mount) : "";
+    if (reply == NULL && index == 0)
+        mount = first;
+    snprintf(ret, size, "%s", mount);
+    return mount[0] != '\0';
 }
 
 json_t *hostd_take_start_gate_events(void)

@@ -240,11 +240,12 @@ static void answer_host(const struct doctor *d, uint64_t token, const struct hv_
     for (size_t i = 0; d->conf.hung_mount(i, mount, sizeof mount); i++)
         finding_add(&all, "STORAGE_HUNG", NULL, "shared mount %s does not respond", mount);
     if (result->err.code != ERR_OK)
-        finding_add(&all, "HYPERVISOR_SILENT",
-                    d->conf.libvirt_directory != NULL
-                        ? "check that libvirtd (or virtqemud) is running, and read its log"
-                        : "read the agent's log",
-                    "%s", result->err.msg);
+        finding_add(
+            &all, "HYPERVISOR_SILENT",
+            d->conf.libvirt_directory != NULL
+                ? "check that libvirtd (or virtqemud) and skein-hostd run, and read their logs"
+                : "read the agent's log",
+            "%s", result->err.msg);
     for (size_t i = 0; result->findings != NULL && i < result->findings->n; i++)
         if (all.n < HV_FINDINGS_MAX)
             all.items[all.n++] = result->findings->items[i];
