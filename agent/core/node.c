@@ -143,6 +143,15 @@ bool node_knows_host(const struct node *node, const char *host)
     return view_find(node->view, host) != NULL;
 }
 
+const char *node_get_drain_policy(const struct node *node)
+{
+    if (!leader_leads(node->duty))
+        return NULL;
+    const struct evaluator *e =
+        planning_get_drain_policy_evaluator(leader_get_planning(node->duty));
+    return e != NULL ? e->policy : NULL;
+}
+
 const char *node_planner(const struct node *node)
 {
     return node->leader;

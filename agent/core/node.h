@@ -40,6 +40,8 @@ void node_find_way(const struct node *node, struct hv_move *move);
 const struct settings *node_get_settings(const struct node *node); /* may return NULL */
 /* See member_problem(). Returns NULL on a host without a manager. */
 char *node_manager_problem(const struct node *node, msec mono);
+/* Returns the name of the policy that plans drains, or NULL unless this agent leads. */
+const char *node_get_drain_policy(const struct node *node);
 const char *node_planner(const struct node *node); /* "" when none is known */
 
 /* What this life has learned of the fleet's week, and what the one before had: see view_week(). */

@@ -285,6 +285,9 @@
       "repair @ and check that its script has ended, then run: skein restore --force @")           \
     X(SITE_DRAIN_STOPPED, "error", "a site drain has stopped",                                     \
       "run skein drain --site @ --report, fix the cause, and sign the drain again")                \
+    X(SHUTDOWN_STOPS_VMS, "info",                                                                  \
+      "a host's shutdown would stop its VMs instead of migrating them",                            \
+      "as an admin, run: skein policy auto @")                                                     \
     X(DRAIN_SCHEDULED, "info", "a drain is scheduled",                                             \
       "to cancel the drain, run: skein order remove @")                                            \
     X(DRAIN_SCHEDULE_INVALID, "warning", "a scheduled drain will not start",                       \

@@ -1,12 +1,14 @@
 /* agent_checks.c - what this host reports to the leader (HostChecks): its settings, the users'
  * certificates that it has seen, its round-trip times to other sites, and problems with receivers,
  * issuers and the revocation list. */
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #include "agent/core/base/health_report.h"
 #include "agent/core/findings/quorum.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/orders/settings.h"
+#include "agent/core/state/automation.h"
 #include "agent/core/state/state.h"
 #include "agent/io/base/state_file.h"
 #include "agent/io/certificates/ending.h"
@@ -35,6 +37,8 @@
 #define USERS_FILE "users.json"
 #define USERS_MAX 256 /* in a report */
 #define CONSENT_DISABLED (-1)
+/* systemd keeps this link while the unit is active. */
+#define SHUTDOWN_UNIT_LINK "/run/systemd/units/invocation:skein-shutdown.service"
 
 struct agent_checks {
     uv_timer_t timer;
@@ -172,6 +176,29 @@ static void report_host(const struct agent *a, const struct view_host *h, json_t
                       "state; the next change replaces them, so set all values again");
 }
 
+static bool is_automatic(const struct automation *list, size_t n, const char *policy)
+{
+    const struct automation *order = automation_of(list, n, policy);
+    return order != NULL && order->state >= AUTOMATION_EXPIRING;
+}
+
+/* A user who wants no drain at a shutdown masks its unit. skein setup adds the order a moment after
+ * the first election. */
+static void report_shutdown_drain(const struct agent *a, json_t *behind, Skein__HostChecks *checks)
+{
+    const char *policy = node_get_drain_policy(a->node);
+    _cleanup_(freep) struct automation *list = NULL;
+    struct stat st;
+    if (policy == NULL || view_count(node_view(a->node)) < 2 || lstat(SHUTDOWN_UNIT_LINK, &st) < 0)
+        return;
+    size_t n = automation_list(node_state(a->node), clock_wall(), &list);
+    if (is_automatic(list, n, policy) || is_automatic(list, n, ADMIN_DRAIN_POLICY))
+        return;
+    if (lags(a, behind, "drain order", ""))
+        health_report(checks, CHECK_SHUTDOWN_STOPS_VMS, policy,
+                      "no standing order approves drains, so a host's shutdown stops its VMs");
+}
+
 /* The leader reports hosts that fall behind, because such a host may not notice that itself. */
 static void report_hosts(struct agent *a, Skein__HostChecks *checks)
 {
@@ -183,6 +210,7 @@ static void report_hosts(struct agent *a, Skein__HostChecks *checks)
         if (h->summary != NULL && quorum_reaches(view, a->node_conf, h->name, agent_now()))
             report_host(a, h, behind, checks);
     }
+    report_shutdown_drain(a, behind, checks);
     json_decref(a->checks->behind);
     a->checks->behind = behind;
 }
