@@ -11,8 +11,7 @@ int cmd_cluster_restore(int argc, char **argv);
 #define START_ORDER_HELP                                                                           \
     "To start app1 after db1 and db2, run: skein vm tag app1 ha.after=db1,db2\n"                   \
     "The tag ha.after-timeout limits the wait (default: 5m). The priority (default: 50, highest\n" \
-    "first) is not a tag, but VM metadata. This command replaces all of a VM's Skein metadata:\n"  \
-    "    virsh metadata VM https://skein.dev/domain/1 --key skein --live --config \\\n"            \
-    "        --set '<vm><priority>70</priority></vm>'\n"
+    "first) is not a tag, but VM metadata. To add <priority>70</priority> to its <vm>, run:\n"     \
+    "    virsh metadata VM https://skein.dev/domain/1 --key skein --live --config --edit\n"
 
 #endif
