@@ -15,6 +15,18 @@
 #define RUNNING_WATTS_MIN 15
 #define RUNNING_WATTS_MAX 20000
 
+struct model installed_draft(const struct model *m)
+{
+    struct model draft = *m;
+    draft.hosts = m->n_hosts > 0 ? xmemdup(m->hosts, (size_t)m->n_hosts * sizeof *m->hosts) : NULL;
+    return draft;
+}
+
+void installed_draft_done(struct model *draft)
+{
+    free(draft->hosts);
+}
+
 int installed_count_voters(const struct model *m)
 {
     int n = 0;

@@ -19,6 +19,10 @@ struct installation {
     bool adds_witness;   /* two hosts get the witness that a sleeping reserve needs */
 };
 
+/* Returns a model whose hosts and limits can be changed. All else is borrowed from m. */
+struct model installed_draft(const struct model *m);
+void installed_draft_done(struct model *draft);
+
 int installed_count_voters(const struct model *m);
 /* Returns true if only a vote or a missing wake test can keep the host awake. */
 bool installed_host_may_sleep(const struct model_host *h);

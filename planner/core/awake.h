@@ -12,8 +12,6 @@
 
 /* The "stays_awake" of the certificate issuer, if that is its only duty. */
 #define AWAKE_ISSUER_DUTY "it issues the hosts' certificates"
-/* The start of "stays_awake" for a host that only a pause keeps awake. */
-#define AWAKE_PAUSE_PREFIX "power saving is paused until "
 
 /* The later the code, the nearer the host is to standby. */
 #define AWAKE_CODES(X)                                                                             \

@@ -80,6 +80,8 @@ measure_cpu power status
 measure_cpu config diff "$work/config"
 measure_cpu why vm0
 measure_delay migrate --wait vm0 hv1
-measure_delay drain --wait hv3
-measure_delay restore --wait hv3
+for _ in {1..4}; do # the delay depends on the phase of the command's requests
+    measure_delay drain --wait hv3
+    measure_delay restore --wait hv3
+done
 "$repo/tests/bench/answers.sh" "$cluster/hosts/$(as admin status -o json | jq -r .planner.host)/agent.sock"

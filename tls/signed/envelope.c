@@ -68,7 +68,7 @@ int envelope_sign(const json_t *command, const struct identity *identity,
 }
 
 int envelope_sign_batch(const json_t *commands, const struct identity *identity,
-                        const struct cluster *cluster, msec now, msec lifetime,
+                        const struct cluster *cluster, msec now, const msec *lifetimes,
                         const uint8_t *nonces, char **ret, struct err *err)
 {
     _cleanup_json_ json_t *list = json_array(), *digests = json_array(), *root = NULL;
@@ -77,11 +77,11 @@ int envelope_sign_batch(const json_t *commands, const struct identity *identity,
     size_t len;
     if (json_array_size(commands) == 0)
         return err_set(err, ERR_INVALID, "envelope: a batch must have a command");
-    if (check_lifetime(lifetime, err) < 0)
-        return -(int)err->code;
     JSON_EACH_AT (i, command, commands) {
+        if (check_lifetime(lifetimes[i], err) < 0)
+            return -(int)err->code;
         _cleanup_json_ json_t *payload =
-            payload_json(command, cluster, now, lifetime, nonces + i * ENVELOPE_NONCE_SIZE);
+            payload_json(command, cluster, now, lifetimes[i], nonces + i * ENVELOPE_NONCE_SIZE);
         if (check_command(command, err) < 0 ||
             canon_digest(ENVELOPE_SCHEMA, payload, digest, err) < 0)
             return -(int)err->code;

@@ -33,10 +33,10 @@ int envelope_sign(const json_t *command, const struct identity *identity,
                   const struct cluster *cluster, msec now, msec lifetime,
                   const uint8_t nonce[ENVELOPE_NONCE_SIZE], char **ret, struct err *err);
 
-/* Makes one signature for a list of commands (batch_tree.h), with one nonce for each. Returns the
- * JSON list of their envelopes, to be freed. */
+/* Makes one signature for a list of commands (batch_tree.h), with one lifetime and one nonce for
+ * each. Returns the JSON list of their envelopes, to be freed. */
 int envelope_sign_batch(const json_t *commands, const struct identity *identity,
-                        const struct cluster *cluster, msec now, msec lifetime,
+                        const struct cluster *cluster, msec now, const msec *lifetimes,
                         const uint8_t *nonces, char **ret, struct err *err);
 
 struct envelope {

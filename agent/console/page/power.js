@@ -61,11 +61,11 @@ function nextTime(clock) {
   return at.toISOString().replace('.000', '')
 }
 
-/** @param {import('./types.js').View} view @param {string | undefined} until */
+/** @param {import('./types.js').View} view @param {string | null} until */
 function pause(view, until) {
   /** @param {string | null} value */
   const set = (value) => signed(view, '/v1/config', { type: 'config-set', values: { [PAUSE_KEY]: value } })
-  if (until && Date.parse(until) > agentTime()) {
+  if (until) {
     return h('p', {}, actionButton('Resume power saving', 'resume-saving', () => set(null), undefined, needsRole(view, ['admin'])),
       h('span', { class: 'warning' }, `Paused until ${time(until)}. All hosts stay awake.`))
   }
@@ -76,9 +76,9 @@ function pause(view, until) {
 /** @param {import('./types.js').View} view */
 export function savingCard(view) {
   const title = 'Power saving'
-  const responses = ['/v1/policies', '/v1/config'].map((path) => callBehind(path, undefined, view.redraw, REFRESH))
+  const responses = ['/v1/policies', '/v1/power'].map((path) => callBehind(path, undefined, view.redraw, REFRESH))
   for (const response of responses) if (response === undefined || response instanceof Error) return card(title, unready(response))
-  const [{ policies }, { settings }] = /** @type {[{policies: import('./policies.js').Policy[]}, {settings: {key: string, value: string}[]}]} */ (responses)
+  const [{ policies }, power] = /** @type {[{policies: import('./policies.js').Policy[]}, {paused_until: string | null}]} */ (responses)
   /** @type {import('./policy.js').Shown} */
   const policy = policies.find((one) => one.name === POLICY) ?? { name: POLICY }
   const mode = policy.mode ?? 'off'
@@ -87,5 +87,5 @@ export function savingCard(view) {
     h('p', {}, policy.activity && [`${POLICY}: `, ...withPlans(policy.activity.message)]),
     h('p', {}, mode !== 'auto' && actionButton('Switch power saving on', `auto ${POLICY}`, () => setMode(view, policy, 'auto'), question, needsRight(view, 'order')),
       pageButton('Parameters …', 'policy', POLICY)),
-    h('div', { id: 'pause' }, pause(view, settings.find((one) => one.key === PAUSE_KEY)?.value)))
+    h('div', { id: 'pause' }, pause(view, power.paused_until)))
 }

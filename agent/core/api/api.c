@@ -290,6 +290,7 @@ static const struct route {
     {"GET", "/v1/plans", PLANNER, .show = api_show_plans},
     {"GET", "/v1/plans/*", PLANNER, .show = api_show_plan, .reads_fleet = true},
     {"GET", "/v1/plans/*/report", PLANNER, .show = api_show_plan_report},
+    {"GET", "/v1/requests/*", PLANNER, .show = api_show_request},
     {"POST", "/v1/placements", PLANNER, .post = api_placement},
     {"POST", "/v1/previews", PLANNER, .post = api_request_preview},
     {"GET", "/v1/reservations", PLANNER, .get = api_show_reservations},

@@ -180,6 +180,7 @@ void api_command(struct api *api, struct api_context *c, const struct caller *ca
                  const struct api_request *r, const char *route);
 /* True when the request has its answer, which was given. */
 bool api_answer_request(struct api_context *c, const struct call *call);
+api_show api_show_request;
 
 /* ---- api/tokens.c ---- */
 

@@ -384,11 +384,13 @@ static int admit(const struct api_context *c, const struct api_request *r, const
     return 0;
 }
 
-/* Admits each command against the present state. The response is that of the last command. */
+/* Admits each command against the present state. The response does not wait for requested plans,
+ * because a refusal of one plan would look like a refusal of the batch. */
 static int admit_batch(const struct api_context *c, const struct api_request *r,
                        struct trust_command *t, struct call *call, struct err *err)
 {
     _cleanup_(batch_done) struct batch batch = {0};
+    _cleanup_json_ json_t *requests = json_array();
     const struct call blank = *call;
     if (batch_read(r->body, r->body_len, &batch, err) < 0 ||
         (api_leads(c) && batch_check_version(c->state, err) < 0))
@@ -402,7 +404,11 @@ static int admit_batch(const struct api_context *c, const struct api_request *r,
         *call = blank;
         if (admit(c, &part, BATCH_ROUTE, t, call, err) < 0)
             return -(int)err->code;
+        bool is_request = call->answer == NULL && gate_asks_for_plan(call->verb);
+        json_array_append_new(requests, is_request ? json_string(call->nonce) : json_null());
     }
+    json_decref(call->answer);
+    call->answer = json_pack("{s:s, s:O}", "person", t->person, "requests", requests);
     return 0;
 }
 
@@ -519,26 +525,40 @@ static void answer_vote(struct api_context *c, const struct call *call)
     api_answer(c, &call->caller, 200, o);
 }
 
+/* The member "plan" of *ret is null while the leader is planning. */
+static int describe_request(const struct state *state, const char *nonce, json_t **ret,
+                            struct err *err)
+{
+    const Skein__RequestRecord *r = state_request(state, nonce);
+    if (r == NULL) /* pushed out by newer ones */
+        return err_set(err, ERR_UNKNOWN, "the request is no longer stored; try: skein plan list");
+    if (r->plan == NULL && r->message != NULL)
+        return err_set(err, ERR_CONFLICT, "%s", r->message);
+    const struct plan *plan = r->plan != NULL ? state_plan(state, r->plan) : NULL;
+    *ret = json_pack("{s:s?, s:s, s:s?}", "plan", r->plan, "request", nonce, "state",
+                     plan != NULL ? plan_state_name(plan->state) : NULL);
+    return 0;
+}
+
+int api_show_request(const struct api_context *c, const struct api_request *r, json_t **ret,
+                     struct err *err)
+{
+    if (state_request(c->state, r->id) == NULL)
+        return err_set(err, ERR_NOT_FOUND, "there is no such request; try: skein plan list");
+    return describe_request(c->state, r->id, ret, err);
+}
+
 /* True when the request has its answer, which was given. */
 bool api_answer_request(struct api_context *c, const struct call *call)
 {
+    _cleanup_json_ json_t *response = NULL;
     struct err err;
-    const Skein__RequestRecord *r = state_request(c->state, call->nonce);
-    if (r != NULL && r->plan == NULL && r->message == NULL)
-        return false;
-    if (r != NULL && r->plan != NULL) {
-        const struct plan *plan = state_plan(c->state, r->plan);
-        api_answer(
-            c, &call->caller, 200,
-            json_pack("{s:s, s:s, s:o}", "plan", r->plan, "request", call->nonce, "state",
-                      plan != NULL ? json_string(plan_state_name(plan->state)) : json_null()));
-        return true;
-    }
-    if (r == NULL) /* pushed out by newer ones */
-        err_set(&err, ERR_UNKNOWN, "the request is no longer stored; try: skein plan list");
+    if (describe_request(c->state, call->nonce, &response, &err) < 0)
+        api_answer_err(c, &call->caller, &err);
+    else if (text_at(response, "plan") != NULL)
+        api_answer(c, &call->caller, 200, TAKE_PTR(response));
     else
-        err_set(&err, ERR_CONFLICT, "%s", r->message);
-    api_answer_err(c, &call->caller, &err);
+        return false;
     return true;
 }
 

@@ -4,6 +4,7 @@
 #include "agent/core/fleet/occupancy.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/model/fleet.h"
+#include "agent/core/model/held_vms.h"
 #include "agent/core/needs/drains.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/progress/arrivals.h"
@@ -57,12 +58,17 @@ size_t api_host_vms(const struct api_context *c, const char *host)
     return occupancy_count_vms(c->view, c->state, c->step, host);
 }
 
-static json_t *away_json(const Skein__HostAdmin *r)
+static json_t *away_json(const struct api_context *c, const Skein__HostAdmin *r)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < r->n_departures; i++)
-        json_array_append_new(list, json_pack("{s:s, s:s}", "vm", r->departures[i]->vm, "uuid",
-                                              r->departures[i]->uuid));
+    if (r->n_departures == 0)
+        return list;
+    _cleanup_json_ json_t *held = fleet_list_held_departures(c->view, c->state, &c->step->now, r);
+    for (size_t i = 0; i < r->n_departures; i++) {
+        const char *uuid = r->departures[i]->uuid;
+        json_array_append_new(list, json_pack("{s:s, s:s, s:O*}", "vm", r->departures[i]->vm,
+                                              "uuid", uuid, "held", json_object_get(held, uuid)));
+    }
     return list;
 }
 
@@ -240,7 +246,7 @@ static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
     json_object_set_new(o, "shut_off", shut_off_json(c->view, host));
     json_object_set_new(o, "moving", json_integer((json_int_t)count_moving(c, r->host)));
     json_put_text(o, "awaited_voter", find_awaited_voter(c, r->host));
-    json_object_set_new(o, "away", away_json(r));
+    json_object_set_new(o, "away", away_json(c, r));
     json_object_set_new(o, "deadline", canon_time(r->has_deadline_ms ? r->deadline_ms : 0));
     json_object_set_new(o, "concurrency",
                         r->has_concurrency ? json_integer(r->concurrency) : json_null());

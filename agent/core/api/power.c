@@ -2,6 +2,7 @@
 
 #include "agent/core/planning/exported.h"
 #include "agent/core/planning/missed_night.h"
+#include "agent/core/planning/power_pause.h"
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/spare_hosts.h"
 #include "proto/canon.h"
@@ -83,9 +84,13 @@ int api_show_power(const struct api_context *c, const struct api_request *r _unu
                                  "last_wake_proof", proof, "awake", explain(c, &awake, m, i));
         if (should_stay_empty(c, &awake, m, i))
             json_object_set_new(host, "should_stay_empty", json_true());
+        if (power_pause_has_marked(c->state, c->step->now.wall, h))
+            json_object_set_new(host, "kept_by_pause", json_true());
         json_array_append_new(hosts, host);
     }
-    *ret = json_pack("{s:o, s:o?}", "hosts", hosts, "missed_night",
+    msec pause_end = power_pause_get_end(c->state, c->step->now.wall);
+    *ret = json_pack("{s:o, s:s?, s:o?}", "hosts", hosts, "paused_until",
+                     pause_end > 0 ? TIME_TEXT(pause_end) : NULL, "missed_night",
                      missed_night_read_cause(state_night(c->state)));
     return 0;
 }

@@ -1,9 +1,9 @@
 #include "agent/core/planning/power_pause.h"
 
 #include "agent/core/orders/settings.h"
-#include "planner/core/awake.h"
 #include "planner/core/energy.h"
 #include "proto/base/quantity.h"
+#include "proto/base/texts.h"
 
 int power_pause_validate_setting(const char *key, const char *text, struct err *err)
 {
@@ -13,7 +13,7 @@ int power_pause_validate_setting(const char *key, const char *text, struct err *
     return 0;
 }
 
-int power_pause_check(const struct state *state, msec wall, struct err *err)
+msec power_pause_get_end(const struct state *state, msec wall)
 {
     const char *text = settings_get(state_settings(state), ENERGY_PAUSE_KEY);
     msec until;
@@ -21,9 +21,15 @@ int power_pause_check(const struct state *state, msec wall, struct err *err)
         return 0;
     if (quantity_parse_time(text, (struct time_rules){0}, &until, &(struct err){0}) < 0)
         return 0; /* the agent reports an invalid setting */
-    if (wall >= until)
+    return until > wall ? until : 0;
+}
+
+int power_pause_check(const struct state *state, msec wall, struct err *err)
+{
+    msec until = power_pause_get_end(state, wall);
+    if (until == 0)
         return 0;
-    return err_set(err, ERR_CONFLICT, AWAKE_PAUSE_PREFIX "%s (skein power resume)",
+    return err_set(err, ERR_CONFLICT, "power saving is paused until %s (skein power resume)",
                    TIME_TEXT(until));
 }
 
@@ -40,4 +46,10 @@ void power_pause_mark_fleet(const struct state *state, msec wall, struct fleet_m
         h->standby_allowed = TRI_NO;
         h->stays_awake = fleet_copy_text(fleet, why.msg);
     }
+}
+
+bool power_pause_has_marked(const struct state *state, msec wall, const struct model_host *h)
+{
+    struct err why;
+    return power_pause_check(state, wall, &why) < 0 && text_is(h->stays_awake, why.msg);
 }

@@ -16,4 +16,9 @@ int power_pause_check(const struct state *state, msec wall, struct err *err);
 /* Forbids the standby of the fleet's running hosts during a pause. */
 void power_pause_mark_fleet(const struct state *state, msec wall, struct fleet_model *fleet);
 
+/* Returns true for a host of a marked fleet that only the pause keeps awake. */
+bool power_pause_has_marked(const struct state *state, msec wall, const struct model_host *h);
+/* Returns the end of the present pause, or 0. */
+msec power_pause_get_end(const struct state *state, msec wall);
+
 #endif

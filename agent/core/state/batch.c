@@ -7,7 +7,8 @@
 /* These commands depend on nothing that copy_for_trial() omits. */
 #define BATCH_TYPES                                                                                \
     "config-set rule-add rule-set rule-remove policy-shadow policy-promote policy-revert "         \
-    "policy-switch order order-remove ha-enable ha-disable migrate"
+    "policy-switch order order-remove ha-enable ha-disable migrate "                               \
+    "wake approve drain site-drain hold freeze unfreeze"
 
 static bool is_list(const uint8_t *text, size_t len)
 {
@@ -67,6 +68,7 @@ int batch_read(const uint8_t *list, size_t len, struct batch *ret, struct err *e
             canon_dump(part, &text, &ret->envelopes[i].len, err) < 0)
             return -(int)err->code;
         ret->envelopes[ret->n++].data = (uint8_t *)text;
+        set_text(ret->plans[i], sizeof ret->plans[i], text_at(part, "payload.command.plan"));
         if (starts_with(text_of(part, "payload.command.type"), "ha-"))
             ret->changes_ha = true;
     }
@@ -85,16 +87,29 @@ int batch_check_version(const struct state *st, struct err *err)
     return state_require_cluster_version(st, CLUSTER_VERSION_0_8, "a batch of commands", err);
 }
 
+static bool names_plan(const struct batch *batch, const struct plan *plan)
+{
+    for (size_t i = 0; i < batch->n; i++)
+        if (text_is(batch->plans[i], plan->body->id))
+            return true;
+    return false;
+}
+
 /* Omits what is large and cannot make a command of a batch fail. */
-static int copy_for_trial(const struct state *st, bool with_inventory, struct state *ret,
+static int copy_for_trial(const struct state *st, const struct batch *batch, struct state *ret,
                           struct err *err)
 {
+    struct plan *named[BATCH_COMMANDS_MAX];
     struct state needed = *st;
+    needed.plans = named;
     needed.n_plans = 0;
+    for (size_t i = 0; i < st->n_plans; i++)
+        if (names_plan(batch, st->plans[i]))
+            named[needed.n_plans++] = st->plans[i];
     needed.agreed = NULL;
     needed.roll = NULL;
     needed.timeline = ret->timeline;
-    if (!with_inventory)
+    if (!batch->changes_ha)
         needed.ha = ret->ha;
     Skein__StateImage *image = state_image(&needed);
     int rc = state_restore(ret, image, err);
@@ -122,7 +137,7 @@ int batch_try(struct state *st, const ProtobufCBinaryData *list, struct err *err
     _cleanup_(state_freep) struct state *trial = state_new(st->conf);
     st->last.command = true;
     if (batch_check_version(st, err) < 0 || batch_read(list->data, list->len, &batch, err) < 0 ||
-        copy_for_trial(st, batch.changes_ha, trial, err) < 0)
+        copy_for_trial(st, &batch, trial, err) < 0)
         return -(int)err->code;
     trial->agreed = st->agreed; /* borrowed */
     int rc = apply_all(trial, &st->last, &batch, err);

@@ -15,6 +15,7 @@
 
 struct batch {
     ProtobufCBinaryData envelopes[BATCH_COMMANDS_MAX]; /* owned */
+    char plans[BATCH_COMMANDS_MAX][PLAN_ID_SIZE];      /* the plan that each command names, or "" */
     size_t n;
     bool changes_ha;
 };

@@ -5,6 +5,7 @@
 #include "agent/ctl/certificates/invitation.h"
 #include "agent/ctl/certificates/publication.h"
 #include "agent/ctl/certificates/user_context.h"
+#include "agent/ctl/common/batch.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
@@ -392,51 +393,32 @@ static void connect_as(struct job *j, struct context *c)
     }
 }
 
-static int restore_high_availability(struct job *j, const struct signer *signer, struct err *err)
-{
-    _cleanup_json_ json_t *ha = NULL;
-    if (cli_call(&j->cli, "/v1/ha?host=-", NULL, &ha, err) < 0)
-        return -(int)err->code;
-    if (!json_path_equals(ha, "consent.person", j->name))
-        return 0;
-    _cleanup_json_ json_t *consents = json_pack("[O]", json_at(ha, "consent"));
-    if (handover_high_availability(&j->cli, signer, consents, err) < 0)
-        return -(int)err->code;
-    fputs("enabled high availability again with the new key\n", j->to);
-    return 0;
-}
-
-static int restore_orders(struct job *j, const struct signer *signer, struct err *err)
-{
-    _cleanup_json_ json_t *doc = NULL, *orders = json_array();
-    if (cli_call(&j->cli, "/v1/orders", NULL, &doc, err) < 0)
-        return -(int)err->code;
-    JSON_EACH (order, json_at(doc, "orders"))
-        if (json_path_equals(order, "person", j->name) && json_path_is_true(order, "until_revoked"))
-            json_array_append(orders, order);
-    if (handover_orders(&j->cli, signer, orders, err) < 0)
-        return -(int)err->code;
-    JSON_EACH (order, orders)
-        fprintf(j->to, "made policy %s automatic again with the new key\n",
-                text_of(order, "policy"));
-    return 0;
-}
-
 /* The new key is valid only from the new roster on, so it cannot take anything over earlier. */
 static int restore_protection(struct job *j, const struct admin_request *by, struct err *err)
 {
     _cleanup_(identity_freep) struct identity *admin = NULL;
-    if (authority_open_admin(&j->dir.a, by, &admin, err) < 0)
+    _cleanup_json_ json_t *ha = NULL, *doc = NULL, *orders = json_array(), *steps = json_array();
+    if (authority_open_admin(&j->dir.a, by, &admin, err) < 0 ||
+        cli_call(&j->cli, "/v1/ha?host=-", NULL, &ha, err) < 0 ||
+        cli_call(&j->cli, "/v1/orders", NULL, &doc, err) < 0)
         return -(int)err->code;
+    bool has_enabled_ha = json_path_equals(ha, "consent.person", j->name);
+    _cleanup_json_ json_t *consents = json_pack("[O*]", json_at(ha, "consent"));
+    if (has_enabled_ha)
+        handover_high_availability(steps, consents);
+    JSON_EACH (order, json_at(doc, "orders"))
+        if (json_path_equals(order, "person", j->name) && json_path_is_true(order, "until_revoked"))
+            json_array_append(orders, order);
+    handover_orders(steps, orders);
     _cleanup_(sign_closep) struct signer *signer =
         sign_borrow_identity(&j->dir.a.cluster, admin, "signed again with a recovered key");
-    if (restore_high_availability(j, signer, err) < 0)
-        return err_wrap(err, "the key is replaced, but high availability may have stopped (try: "
-                             "skein ha status)");
-    if (restore_orders(j, signer, err) < 0)
-        return err_wrap(err,
-                        "the key is replaced, but policies and drains may no longer be automatic "
-                        "(try: skein policy list)");
+    if (batch_post(&j->cli, signer, steps, err) < 0)
+        return -(int)err->code;
+    if (has_enabled_ha)
+        fputs("enabled high availability again with the new key\n", j->to);
+    JSON_EACH (order, orders)
+        fprintf(j->to, "made policy %s automatic again with the new key\n",
+                text_of(order, "policy"));
     return 0;
 }
 
@@ -471,7 +453,8 @@ static int run_recover(struct job *j, struct err *err)
     if ((rc = publish(j, "replaced the key of", err)) < 0)
         return rc;
     if (!j->dir.a.waits && !j->lets_end && restore_protection(j, &by, err) < 0)
-        return -(int)err->code;
+        return err_wrap(err, "the key is replaced, but high availability and automatic policies "
+                             "may have stopped (try: skein ha status, skein policy list)");
     if (has_previewed)
         return 0;
     finding_warn(&j->cli, "SKEIN_HA_INEFFECTIVE", NULL);

@@ -7,93 +7,66 @@
 #include "proto/json_read.h"
 #include "proto/json_write.h"
 
-int handover_high_availability(const struct cli *cli, const struct signer *signer,
-                               const json_t *entries, struct err *err)
+void handover_high_availability(json_t *steps, const json_t *entries)
 {
     static const char *const options[] = {"tags", "fencers", "fence_timeout_s", "fences_per_hour",
                                           "power_on"};
     json_t *command = json_pack("{s:s, s:b}", "type", "ha-enable", "until_revoked", true);
     JSON_COPY_MEMBERS(command, json_array_get(entries, 0), options);
-    _cleanup_json_ json_t *response = NULL;
-    return sign_post(cli, signer, command, "/v1/ha", &response, err);
+    batch_add(steps, "/v1/ha", command);
 }
 
-static int hand_over_order(const struct cli *cli, const struct signer *signer, const json_t *order,
-                           struct err *err)
+void handover_orders(json_t *steps, const json_t *entries)
 {
     static const char *const members[] = {"name",     "policy",      "policy_digest",  "classes",
                                           "hosts",    "max_actions", "moves_per_hour", "windows",
                                           "rollback", "alerts_from", "until_revoked"};
-    json_t *command = json_pack("{s:s}", "type", "order");
-    JSON_COPY_MEMBERS(command, order, members);
-    _cleanup_json_ json_t *steps = json_array();
-    batch_add(steps, "/v1/orders", command);
-    /* Such an order replaces the policy's previous one. */
-    if (json_path_is_true(order, "until_revoked"))
-        return batch_post(cli, signer, 0, steps, NULL, err);
-    batch_add_order_removal(steps, order);
-    return batch_post(cli, signer, time_at(order, "expires_at") - args_now(), steps, NULL, err);
+    JSON_EACH (order, entries) {
+        json_t *command = json_pack("{s:s}", "type", "order");
+        JSON_COPY_MEMBERS(command, order, members);
+        json_t *step = batch_add(steps, "/v1/orders", command);
+        /* Such an order replaces the policy's previous one. */
+        if (json_path_is_true(order, "until_revoked"))
+            continue;
+        json_put_integer(step, "needed_ms", time_at(order, "expires_at") - args_now());
+        batch_add_order_removal(steps, order);
+    }
 }
 
-int handover_orders(const struct cli *cli, const struct signer *signer, const json_t *entries,
-                    struct err *err)
-{
-    JSON_EACH (order, entries)
-        if (hand_over_order(cli, signer, order, err) < 0)
-            return err_wrap(err, "order %s", text_of(order, "name"));
-    return 0;
-}
-
-/* Takes command, and lets it end with the entry. An entry that has expired meanwhile is skipped. */
-static int post_until(const struct cli *cli, const struct signer *signer, const json_t *entry,
-                      json_t *command, const char *route, struct err *err)
+/* Takes command, and lets it end with the entry. Returns false if that has expired meanwhile. */
+static bool add_until(json_t *steps, const json_t *entry, const char *route, json_t *command)
 {
     json_int_t seconds = (time_at(entry, "until") - args_now()) / 1000;
-    if (seconds <= 0) {
+    json_put_integer(command, "seconds", seconds);
+    if (seconds > 0)
+        batch_add(steps, route, command);
+    else
         json_decref(command);
-        return 0;
-    }
-    json_object_set_new(command, "seconds", json_integer(seconds));
-    _cleanup_json_ json_t *response = NULL;
-    return sign_post(cli, signer, command, route, &response, err);
+    return seconds > 0;
 }
 
-int handover_holds(const struct cli *cli, const struct signer *signer, const json_t *entries,
-                   struct err *err)
+void handover_holds(json_t *steps, const json_t *entries)
 {
-    JSON_EACH (hold, entries) {
-        json_t *command = json_pack("{s:s, s:s, s:s}", "type", "hold", "vm", text_of(hold, "vm"),
-                                    "uuid", text_of(hold, "uuid"));
-        if (post_until(cli, signer, hold, command, "/v1/holds", err) < 0)
-            return err_wrap(err, "the hold of %s", text_of(hold, "vm"));
-    }
-    return 0;
+    JSON_EACH (hold, entries)
+        add_until(steps, hold, "/v1/holds",
+                  json_pack("{s:s, s:s, s:s}", "type", "hold", "vm", text_of(hold, "vm"), "uuid",
+                            text_of(hold, "uuid")));
 }
 
-int handover_freezes(const struct cli *cli, const struct signer *signer, const json_t *entries,
-                     struct err *err)
+void handover_freezes(json_t *steps, const json_t *entries)
 {
     JSON_EACH (freeze, entries) {
         json_t *command = json_pack("{s:s}", "type", "freeze");
         if (!json_path_is_true(freeze, "suspends_ha"))
             json_object_set_new(command, "keep_ha", json_true());
-        if (post_until(cli, signer, freeze, command, "/v1/freezes", err) < 0)
-            return err_wrap(err, "freeze %.12s", text_of(freeze, "id"));
+        if (add_until(steps, freeze, "/v1/freezes", command))
+            batch_add(steps, "/v1/freezes",
+                      json_pack("{s:s, s:s}", "type", "unfreeze", "freeze", text_of(freeze, "id")));
     }
-    return 0;
 }
 
-static int set_values(const struct cli *cli, const struct signer *signer, const json_t *values,
-                      struct err *err)
-{
-    _cleanup_json_ json_t *steps = json_array();
-    batch_add_values(steps, values);
-    return batch_post(cli, signer, 0, steps, NULL, err);
-}
-
-/* Adds all settings to `values`. Only a backup reveals the secrets. */
-static int fetch_stored_values(const struct cli *cli, const struct signer *signer, json_t *values,
-                               struct err *err)
+int handover_reveal_settings(const struct cli *cli, const struct signer *signer,
+                             const json_t *entries, struct err *err)
 {
     _cleanup_json_ json_t *file = NULL;
     Skein__StateImage *image = NULL;
@@ -105,29 +78,24 @@ static int fetch_stored_values(const struct cli *cli, const struct signer *signe
     for (size_t i = 0; settings != NULL && i < settings->n_commands; i++) {
         for (size_t k = 0; k < settings->commands[i]->n_values; k++) {
             const Skein__Setting *value = settings->commands[i]->values[k];
-            json_put_string(values, value->key, value->setting);
+            json_put_string(json_find_object_by_string(entries, "key", value->key), "stored",
+                            value->setting);
         }
     }
     skein__state_image__free_unpacked(image, NULL);
     return 0;
 }
 
-int handover_settings(const struct cli *cli, const struct signer *signer, const json_t *entries,
-                      struct err *err)
+void handover_settings(json_t *steps, const json_t *entries)
 {
-    _cleanup_json_ json_t *stored = json_object(), *values = json_object();
-    if (fetch_stored_values(cli, signer, stored, err) < 0)
-        return -(int)err->code;
-    JSON_EACH (setting, entries) {
-        json_t *value = json_object_get(stored, text_of(setting, "key"));
-        if (json_is_string(value)) /* it may have been removed meanwhile */
-            json_object_set(values, text_of(setting, "key"), value);
-    }
-    return set_values(cli, signer, values, err);
+    _cleanup_json_ json_t *values = json_object();
+    JSON_EACH (setting, entries)
+        if (text_at(setting, "stored") != NULL) /* it may have been removed meanwhile */
+            json_object_set(values, text_of(setting, "key"), json_at(setting, "stored"));
+    batch_add_values(steps, values);
 }
 
-int handover_tags(const struct cli *cli, const struct signer *signer, const json_t *entries,
-                  struct err *err)
+void handover_tags(json_t *steps, const json_t *entries)
 {
     _cleanup_json_ json_t *values = json_object();
     JSON_EACH (tag, entries) {
@@ -136,5 +104,5 @@ int handover_tags(const struct cli *cli, const struct signer *signer, const json
             tag_setting(is_host ? TAG_HOST : TAG_VM, text_of(tag, "id"), text_of(tag, "key"));
         json_object_set(values, key, json_at(tag, "value"));
     }
-    return set_values(cli, signer, values, err);
+    batch_add_values(steps, values);
 }

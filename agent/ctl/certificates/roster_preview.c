@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "agent/ctl/certificates/handover.h"
+#include "agent/ctl/common/batch.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -325,14 +326,18 @@ static int take_over(const struct roster_preview *preview, const struct change *
 {
     _cleanup_(sign_closep) struct signer *signer =
         sign_borrow_identity(&c->a->cluster, c->admin, "taken over before a change of the roster");
+    _cleanup_json_ json_t *steps = json_array();
+    int rc = 0;
     for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
         if (kinds[i].hand_over == NULL || json_array_size(affected->entries[i]) == 0)
             continue;
-        if (kinds[i].hand_over(preview->cli, signer, affected->entries[i], err) < 0)
-            return err_wrap(err,
-                            "the roster is unchanged, because the handover has failed (run the "
-                            "command again, or add --no-take-over)");
+        if (kinds[i].hand_over == handover_settings)
+            rc = handover_reveal_settings(preview->cli, signer, affected->entries[i], err);
+        kinds[i].hand_over(steps, affected->entries[i]);
     }
+    if (rc < 0 || batch_post(preview->cli, signer, steps, err) < 0)
+        return err_wrap(err, "the roster is unchanged, because the handover has failed (run the "
+                             "command again, or add --no-take-over)");
     return 0;
 }
 

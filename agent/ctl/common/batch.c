@@ -1,6 +1,7 @@
 #include "agent/ctl/common/batch.h"
 
 #include "agent/ctl/common/fetch.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "proto/batch_limits.h"
 #include "proto/canon.h"
 #include "proto/cluster_version.h"
@@ -8,6 +9,7 @@
 #define VALUES_MAX 100      /* in one signed command */
 #define VALUES_BYTES 8192   /* of their JSON; leaves room for the certificate and a reason */
 #define ENVELOPE_BYTES 4096 /* around a command, with an RSA certificate and a reason */
+#define PLANNING_MS 60000   /* for the plan of one request; outlasts an election */
 
 bool cluster_is_upgrading(const struct cli *cli)
 {
@@ -45,10 +47,10 @@ void batch_add_order_removal(json_t *steps, const json_t *order)
               json_pack("{s:s, s:s}", "type", "order-remove", "order", text_of(order, "digest")));
 }
 
-/* Returns a new list with as many commands from `first` on as fit into a batch. */
-static json_t *take_commands(const json_t *steps, size_t first, size_t max)
+/* Returns a new list with as many steps from `first` on as fit into a batch. */
+static json_t *take_steps(const json_t *steps, size_t first, size_t max)
 {
-    json_t *commands = json_array();
+    json_t *taken = json_array();
     size_t bytes = 0, n_values = 0;
     for (size_t i = first; i < MIN(json_array_size(steps), first + max); i++) {
         json_t *command = json_at(json_array_get(steps, i), "command");
@@ -56,32 +58,64 @@ static json_t *take_commands(const json_t *steps, size_t first, size_t max)
         n_values += json_object_size(json_at(command, "values"));
         if (i > first && (bytes > BATCH_BYTES_MAX || n_values > BATCH_VALUES_MAX))
             break;
-        json_array_append(commands, command);
+        json_array_append(taken, json_array_get(steps, i));
     }
-    return commands;
+    return taken;
 }
 
-int batch_post(const struct cli *cli, const struct signer *signer, msec needed, const json_t *steps,
-               json_t **ret, struct err *err)
+static int post_together(const struct cli *cli, const struct signer *signer, const json_t *steps,
+                         struct err *err)
 {
     _cleanup_json_ json_t *response = NULL;
-    size_t total = json_array_size(steps), sent = 0;
+    _cleanup_(freep) char *envelopes = NULL;
+    json_t *first = json_array_get(steps, 0);
+    if (json_array_size(steps) == 1) {
+        if (sign_post_for(cli, signer, number_at(first, "needed_ms"),
+                          json_incref(json_at(first, "command")), text_of(first, "route"),
+                          &response, err) < 0)
+            return -(int)err->code;
+        return json_object_set(first, "response", response);
+    }
+    if (sign_seal_batch(signer, steps, &envelopes, err) < 0 ||
+        sign_post_signed_command(cli, BATCH_ROUTE, envelopes, &response, err) < 0)
+        return -(int)err->code;
+    JSON_EACH_AT (i, request, json_at(response, "requests"))
+        json_object_set(json_array_get(steps, i), "request", request);
+    return 0;
+}
+
+int batch_post(const struct cli *cli, const struct signer *signer, const json_t *steps,
+               struct err *err)
+{
+    size_t total = json_array_size(steps);
     size_t max = total > 1 && !cluster_is_upgrading(cli) ? BATCH_COMMANDS_MAX : 1;
-    while (sent < total) {
-        _cleanup_json_ json_t *commands = take_commands(steps, sent, max);
-        const json_t *step = json_array_get(steps, sent);
-        bool is_alone = json_array_size(commands) == 1;
-        json_decref(TAKE_PTR(response));
-        int rc = sign_post_for(cli, signer, needed,
-                               json_incref(is_alone ? json_at(step, "command") : commands),
-                               is_alone ? text_of(step, "route") : BATCH_ROUTE, &response, err);
+    for (size_t sent = 0; sent < total;) {
+        _cleanup_json_ json_t *part = take_steps(steps, sent, max);
+        int rc = post_together(cli, signer, part, err);
         if (rc < 0 && sent > 0)
             return err_wrap(err, "only %zu of %zu commands were applied", sent, total);
         if (rc < 0)
             return rc;
-        sent += json_array_size(commands);
+        sent += json_array_size(part);
     }
-    if (ret != NULL)
-        *ret = TAKE_PTR(response);
     return 0;
+}
+
+static bool has_plan(const json_t *response, const void *arg _unused_)
+{
+    return text_at(response, "plan") != NULL;
+}
+
+int batch_wait_for_plan(const struct cli *cli, json_t *step, struct err *err)
+{
+    _cleanup_json_ json_t *response = NULL;
+    _cleanup_(freep) char *path = xasprintf("/v1/requests/%s", text_of(step, "request"));
+    const struct wait_loop loop = {.limit = PLANNING_MS,
+                                   .is_prompt = true,
+                                   .continuation = "the request is recorded; try: skein plan list"};
+    if (json_at(step, "response") != NULL)
+        return 0;
+    if (wait_for_response(loop, cli, path, has_plan, NULL, &response, err) < 0)
+        return -(int)err->code;
+    return json_object_set(step, "response", response);
 }

@@ -7,16 +7,18 @@
 /* Returns true unless the cluster is known to have version 0.8, which a batch requires. */
 bool cluster_is_upgrading(const struct cli *cli);
 
-/* Appends {"route", "command"} to the steps, and returns that step. Takes command. */
+/* Appends {"route", "command"} to the steps, and returns that step. Takes command. For a longer
+ * signature, add "needed_ms", which is as `needed` for sign_post_for(). */
 json_t *batch_add(json_t *steps, const char *route, json_t *command);
 /* Appends the commands that store these settings or tags. */
 void batch_add_values(json_t *steps, const json_t *values);
 /* Appends the removal of a standing order from GET /v1/orders. */
 void batch_add_order_removal(json_t *steps, const json_t *order);
 
-/* The voters apply all steps or none, unless they exceed proto/batch_limits.h. `needed` is as for
- * sign_post_for(). *ret is the response to the last step; ret may be NULL. */
-int batch_post(const struct cli *cli, const struct signer *signer, msec needed, const json_t *steps,
-               json_t **ret, struct err *err);
+/* The voters apply all steps or none, unless they exceed proto/batch_limits.h. */
+int batch_post(const struct cli *cli, const struct signer *signer, const json_t *steps,
+               struct err *err);
+/* For a posted step that requests a plan. Adds {"plan", "request", "state"} as its "response". */
+int batch_wait_for_plan(const struct cli *cli, json_t *step, struct err *err);
 
 #endif

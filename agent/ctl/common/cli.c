@@ -132,3 +132,17 @@ int cli_print_result(const struct cli *cli, const json_t *doc, const char *fmt, 
     va_end(ap);
     return 0;
 }
+
+bool cli_print_or_tidy(const struct cli *cli, json_t **doc)
+{
+    if (cli->format == CLI_JSON)
+        cli_print_json(*doc);
+    else
+        text_tidy_json(doc);
+    return cli->format == CLI_JSON;
+}
+
+FILE *cli_text_stream(const struct cli *cli)
+{
+    return cli->format == CLI_JSON ? stderr : stdout;
+}

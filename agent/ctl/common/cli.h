@@ -103,6 +103,10 @@ int cli_follow(const struct cli *cli, const char *path,
 
 /* ---- output ---- */
 
+/* Returns the stream for text, which is stderr if stdout carries a JSON document. */
+FILE *cli_text_stream(const struct cli *cli);
+/* Prints the document with -o json, and returns true. Otherwise makes it safe for a terminal. */
+bool cli_print_or_tidy(const struct cli *cli, json_t **doc);
 /* Indented, sorted, one document. */
 void cli_print_json(const json_t *doc);
 /* Prints the document with -o json, and otherwise the formatted text. Returns the exit status 0. */

@@ -1,6 +1,7 @@
 #include "agent/ctl/common/lifetime.h"
 
 #include "agent/ctl/common/cli.h"
+#include "agent/ctl/show/text.h"
 #include "proto/base/window.h"
 #include "proto/canon.h"
 #include "tls/signed/envelope.h"
@@ -26,10 +27,8 @@ msec lifetime_for_work(msec delay, msec forecast, int64_t mib)
 
 msec lifetime_for_plans(msec delay, const json_t *body, int64_t n_plans)
 {
-    int64_t mib = 0;
-    JSON_EACH (step, json_object_get(body, "steps"))
-        JSON_EACH (action, json_object_get(step, "actions"))
-            mib = sat_add(mib, MAX(number_at(action, "estimate.mib"), 0));
+    _cleanup_json_ json_t *actions = plan_list_actions(body);
+    int64_t mib = sum_at(actions, "estimate.mib");
     return lifetime_for_work(delay,
                              sat_mul(MAX(number_at(body, "predicted.makespan_ms"), 0), n_plans),
                              sat_mul(mib, n_plans));

@@ -114,6 +114,18 @@ static int read_policy(const char *operand, const char *snapshot, size_t len, ch
     return stored_policies_read_source(stored, operand, ret, ret_len, err);
 }
 
+struct worker_request plan_args_make_request(const struct plan_args *a)
+{
+    return (struct worker_request){.task = WORKER_PLAN,
+                                   .power = true,
+                                   .policy_name = a->policy,
+                                   .has_seed = a->has_seed,
+                                   .seed = a->seed,
+                                   .has_at = a->has_at,
+                                   .at = a->at,
+                                   .limits = {.lua_ms = a->lua_ms}};
+}
+
 int plan_args_run_policy(const struct plan_args *a, const char *snapshot, size_t len,
                          struct worker_result *ret, struct err *err)
 {
@@ -125,16 +137,9 @@ int plan_args_run_request(const struct plan_args *a, const char *planning_reques
                           struct err *err)
 {
     _cleanup_(freep) char *policy = NULL, *params = NULL;
-    struct worker_request request = {.task = WORKER_PLAN,
-                                     .power = true,
-                                     .snapshot = snapshot,
-                                     .snapshot_len = len,
-                                     .policy_name = a->policy,
-                                     .has_seed = a->has_seed,
-                                     .seed = a->seed,
-                                     .has_at = a->has_at,
-                                     .at = a->at,
-                                     .limits = {.lua_ms = a->lua_ms}};
+    struct worker_request request = plan_args_make_request(a);
+    request.snapshot = snapshot;
+    request.snapshot_len = len;
     int rc = 0;
     if (a->expressions != NULL) {
         request.task = WORKER_CHECK;

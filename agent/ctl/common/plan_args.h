@@ -53,6 +53,8 @@ void plan_args_done(struct plan_args *a);
 /* Where --policy did not name it, the first operand does. */
 void plan_args_take_policy(struct plan_args *a);
 
+/* Returns a request that still lacks its snapshot, policy and parameters. */
+struct worker_request plan_args_make_request(const struct plan_args *a);
 /* Runs the policy that the options name on the snapshot, in a worker. */
 int plan_args_run_policy(const struct plan_args *a, const char *snapshot, size_t len,
                          struct worker_result *ret, struct err *err);

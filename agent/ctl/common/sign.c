@@ -277,23 +277,30 @@ int sign_seal_for(const struct signer *signer, msec needed, json_t *command, cha
                   struct err *err)
 {
     _cleanup_json_ json_t *owned = command;
-    uint8_t nonces[BATCH_COMMANDS_MAX * ENVELOPE_NONCE_SIZE];
-    size_t size = MAX(json_array_size(command), 1) * ENVELOPE_NONCE_SIZE;
-    msec from = args_now() - signer->backdate;
-    msec lifetime = signer->backdate + sign_get_lifetime(signer, needed);
-    if (size > sizeof nonces)
-        return err_set(err, ERR_LIMIT, "a batch has at most %d commands", BATCH_COMMANDS_MAX);
-    if (getrandom(nonces, size, 0) != (ssize_t)size)
+    uint8_t nonce[ENVELOPE_NONCE_SIZE];
+    if (getrandom(nonce, sizeof nonce, 0) != (ssize_t)sizeof nonce)
         return err_set(err, ERR_IO, "cannot get random numbers: %m");
-    if (!json_is_array(command)) {
-        add_reason(signer, command);
-        return envelope_sign(command, signer->identity, &signer->cluster, from, lifetime, nonces,
-                             ret, err);
+    add_reason(signer, command);
+    return envelope_sign(command, signer->identity, &signer->cluster, args_now() - signer->backdate,
+                         signer->backdate + sign_get_lifetime(signer, needed), nonce, ret, err);
+}
+
+int sign_seal_batch(const struct signer *signer, const json_t *steps, char **ret, struct err *err)
+{
+    _cleanup_json_ json_t *commands = json_array();
+    uint8_t nonces[BATCH_COMMANDS_MAX * ENVELOPE_NONCE_SIZE];
+    msec lifetimes[BATCH_COMMANDS_MAX];
+    if (json_array_size(steps) > BATCH_COMMANDS_MAX)
+        return err_set(err, ERR_LIMIT, "a batch has at most %d commands", BATCH_COMMANDS_MAX);
+    if (getrandom(nonces, sizeof nonces, 0) != (ssize_t)sizeof nonces)
+        return err_set(err, ERR_IO, "cannot get random numbers: %m");
+    JSON_EACH_AT (i, step, steps) {
+        add_reason(signer, json_at(step, "command"));
+        json_array_append(commands, json_at(step, "command"));
+        lifetimes[i] = signer->backdate + sign_get_lifetime(signer, number_at(step, "needed_ms"));
     }
-    JSON_EACH (part, command)
-        add_reason(signer, part);
-    return envelope_sign_batch(command, signer->identity, &signer->cluster, from, lifetime, nonces,
-                               ret, err);
+    return envelope_sign_batch(commands, signer->identity, &signer->cluster,
+                               args_now() - signer->backdate, lifetimes, nonces, ret, err);
 }
 
 int sign_post_signed_command(const struct cli *cli, const char *path, const char *envelope,

@@ -68,8 +68,10 @@ const char *sign_cluster(const struct signer *signer);    /* the name of the clu
 bool sign_may_ask(const struct signer *signer);
 
 /* Adds the reason to command (a type with its fields; taken) and signs it: the envelope, to be
- * freed. A list of commands gives a batch. */
+ * freed. */
 int sign_seal(const struct signer *signer, json_t *command, char **ret, struct err *err);
+/* Makes one signature for the commands of these steps (batch.h). */
+int sign_seal_batch(const struct signer *signer, const json_t *steps, char **ret, struct err *err);
 /* Posts a signed command. Retries after NOT_LEADER, which means that the command had no effect. */
 int sign_post_signed_command(const struct cli *cli, const char *path, const char *envelope,
                              json_t **ret, struct err *err);

@@ -1,6 +1,5 @@
 #include "agent/ctl/common/vm_find.h"
 
-#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -50,15 +49,4 @@ int vm_find_in(const json_t *response, const char *word, const json_t **ret, str
                        "knows only its own VMs; try again, or see: skein status",
                        word);
     return rc;
-}
-
-json_t *vm_find_holds(const struct cli *cli)
-{
-    _cleanup_json_ json_t *snapshot = fetch_optional(cli, "/v1/snapshot?fields=taken_at,vms");
-    json_t *holds = json_object();
-    JSON_EACH (vm, json_object_get(snapshot, "vms"))
-        if (text_at(vm, "hold_until") != NULL &&
-            time_at(vm, "hold_until") > time_at(snapshot, "taken_at"))
-            json_object_set(holds, text_or(vm, "uuid", ""), json_object_get(vm, "hold_until"));
-    return holds;
 }

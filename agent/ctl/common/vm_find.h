@@ -11,7 +11,4 @@ int vm_find(const json_t *list, const char *word, const json_t **ret, struct err
 /* The same in a response of /v1/vms, which is incomplete while there is no leader. */
 int vm_find_in(const json_t *response, const char *word, const json_t **ret, struct err *err);
 
-/* Returns a new object with the end of each hold, by the VM's UUID. It is empty after an error. */
-json_t *vm_find_holds(const struct cli *cli);
-
 #endif

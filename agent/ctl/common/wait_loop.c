@@ -118,7 +118,7 @@ static msec choose_pause(const struct wait_loop *loop, int result, msec look_tim
         return loop->interval;
     if (!loop->is_prompt || result < 0)
         return WAIT_INTERVAL_MS;
-    return MIN(MAX(4 * look_time, (msec)WAIT_SHORT_INTERVAL_MS), (msec)WAIT_INTERVAL_MS);
+    return MIN(MAX(4 * look_time, (msec)WAIT_PROMPT_INTERVAL_MS), (msec)WAIT_INTERVAL_MS);
 }
 
 static int repeat(struct wait_loop *loop, wait_look *look, struct err *err)

@@ -7,7 +7,9 @@
 
 #define WAIT_INTERVAL_MS 1000
 #define WAIT_SHORT_INTERVAL_MS 100 /* for what usually takes less than a second */
-#define WAIT_OUTAGE_MS 60000       /* outlasts an election or an agent's restart */
+#define WAIT_PROMPT_INTERVAL_MS                                                                    \
+    40                       /* a command ends this much, and a few requests, after its work */
+#define WAIT_OUTAGE_MS 60000 /* outlasts an election or an agent's restart */
 
 /* A set of error codes. */
 #define WAIT_CODE(code) (1U << (code))
@@ -33,7 +35,7 @@ struct wait_loop {
     void *arg;     /* for the look */
     msec limit;    /* of the whole wait; 0: none */
     msec interval; /* between two looks; 0: WAIT_INTERVAL_MS */
-    /* Looks at WAIT_SHORT_INTERVAL_MS instead, while the agent answers quickly. */
+    /* Looks at WAIT_PROMPT_INTERVAL_MS instead, while the agent answers quickly. */
     bool is_prompt;
     msec outage;      /* how long requests may fail in a row; 0: WAIT_OUTAGE_MS */
     unsigned retried; /* the errors that are an outage; 0: WAIT_OUTAGE_CODES */

@@ -1,4 +1,5 @@
 /* skein api: one request to the REST API, signed if it is a command. */
+#include "agent/ctl/common/batch.h"
 #include "agent/ctl/common/declare.h"
 #include "proto/base/file_read.h"
 #include "proto/canon.h"
@@ -19,8 +20,14 @@ static int sign_body(const struct cli *cli, const struct sign_args *sign, json_t
                      char **ret, struct err *err)
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
-    int rc = sign_open(cli, sign, &signer, err);
-    return rc < 0 ? rc : sign_seal(signer, json_incref(command), ret, err);
+    _cleanup_json_ json_t *steps = json_array();
+    if (sign_open(cli, sign, &signer, err) < 0)
+        return -(int)err->code;
+    if (!json_is_array(command))
+        return sign_seal(signer, json_incref(command), ret, err);
+    JSON_EACH (part, command)
+        batch_add(steps, "", json_incref(part));
+    return sign_seal_batch(signer, steps, ret, err);
 }
 
 /* Prints the response, also that of a refusal. Returns the exit status. */

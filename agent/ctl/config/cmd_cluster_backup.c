@@ -198,7 +198,7 @@ CLI_COMMAND(
         return accept_loss(cli, &a.sign, err);
     if (read_backup(cli->operands[0], &file, err) < 0)
         return cli_failed(err);
-    describe(file, cli->format == CLI_JSON ? stderr : stdout);
+    describe(file, cli_text_stream(cli));
     _cleanup_json_ json_t *status = a.replace ? fetch_optional(cli, "/v1/status") : NULL;
     if (json_path_is_true(file, "backup.contents.ha_enabled") &&
         json_is_false(json_at(status, "ha.enabled")))
@@ -211,8 +211,7 @@ CLI_COMMAND(
               stderr);
     _cleanup_json_ json_t *difference = NULL;
     if (a.dry_run || a.replace)
-        difference =
-            config_show_restore_difference(cli, file, cli->format == CLI_JSON ? stderr : stdout);
+        difference = config_show_restore_difference(cli, file, cli_text_stream(cli));
     if (a.dry_run) {
         json_object_update(json_at(file, "backup"), difference);
         return cli_print_result(cli, json_at(file, "backup"), "Nothing was restored.\n");

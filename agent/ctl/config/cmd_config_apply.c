@@ -234,7 +234,7 @@ CLI_COMMAND(
     if ((rc = sign_prompt_for_confirmation(cli, &a.sign, question)) != 0)
         return rc;
     if (config_bmcs_apply(&c.bmcs, &c.difference, err) < 0 ||
-        batch_post(cli, signer, 0, c.steps, NULL, err) < 0)
+        batch_post(cli, signer, c.steps, err) < 0)
         return cli_failed(err);
     return cli_print_result(cli, result, "Applied %zu change%s.\n", n, n == 1 ? "" : "s");
 }

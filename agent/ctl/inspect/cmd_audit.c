@@ -94,11 +94,8 @@ static int verify_files(struct cli *cli, const struct audit_check_args *args)
     struct err err = {0};
     if (audit_check(args, cli->operands, cli->n_operands, args_now(), &doc, &err) < 0)
         return cli_failed(&err);
-    if (cli->format == CLI_JSON) {
-        cli_print_json(doc);
+    if (cli_print_or_tidy(cli, &doc))
         return 0;
-    }
-    text_tidy_json(&doc);
     print_logs(doc);
     puts("intact");
     return 0;

@@ -114,7 +114,7 @@ CLI_COMMAND(
     if (host_files_fetch(cli, "kept_copies", &a.s, &doc, err) < 0)
         return cli_failed(err);
     json_t *copies = json_object_get(doc, "kept_copies");
-    FILE *to = cli->format == CLI_JSON ? stderr : stdout;
+    FILE *to = cli_text_stream(cli);
     if (cli->format != CLI_JSON || a.deletes)
         print_copies(to, copies, cli->format == CLI_WIDE);
     if (json_is_true(json_object_get(doc, "partial")))

@@ -82,7 +82,7 @@ static int release(const struct cli *cli, const struct sign_args *sign, bool dry
                    struct err *err)
 {
     json_t *list = json_object_get(doc, "leftovers");
-    FILE *to = cli->format == CLI_JSON ? stderr : stdout;
+    FILE *to = cli_text_stream(cli);
     size_t kept = 0;
     if (json_is_true(json_object_get(doc, "partial")))
         return err_set(err, ERR_UNAVAILABLE,

@@ -151,11 +151,8 @@ CLI_COMMAND(
     _cleanup_json_ json_t *doc = ask(config);
     if (doc == NULL)
         return 1;
-    if (cli->format == CLI_JSON) {
-        cli_print_json(doc);
+    if (cli_print_or_tidy(cli, &doc))
         return 0;
-    }
-    text_tidy_json(&doc);
     print_summary(doc);
     if (json_array_size(json_object_get(doc, "sensors")) > 0)
         putchar('\n');

@@ -90,11 +90,8 @@ CLI_PLAIN_COMMAND(
     if (rc < 0)
         return cli_failed(err);
     _cleanup_json_ json_t *doc = summarize(answer);
-    if (cli->format == CLI_JSON) {
-        cli_print_json(doc);
+    if (cli_print_or_tidy(cli, &doc))
         return 0;
-    }
-    text_tidy_json(&doc);
     JSON_EACH (reason, json_at(doc, "reasons"))
         local_time_printf(stdout, "%s\n", json_string_value(reason));
     printf("try: %s\n", text_of(doc, "command"));

@@ -194,7 +194,6 @@ static int start(const struct cli *cli, struct drain_args *a, const struct drain
                  struct progress_watch *watch, const json_t *preview, struct err *err)
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
-    _cleanup_json_ json_t *answer = NULL;
     FILE *to = watch->to;
     json_t *shut_off = a->include_shut_off ? json_object_get(preview, "shut_off") : NULL;
     int rc = sign_open(cli, &a->sign, &signer, err);
@@ -217,12 +216,11 @@ static int start(const struct cli *cli, struct drain_args *a, const struct drain
     if (ask && !confirm("Start the drain and approve its plans as %s?", sign_name(signer)))
         return err_set(err, ERR_CANCELLED, "nothing was signed");
     /* The preview has found every host, so their names are valid UTF-8. */
-    rc = sign_post(cli, signer, command_of(a, hosts), "/v1/maintenance", &answer, err);
+    rc = shut_off_submit(&approval, shut_off, "/v1/maintenance", command_of(a, hosts), to, err);
     if (rc < 0)
         return rc;
     self_approval_hint(&approval);
     a->wait.given = a->wait.given || approval.enabled;
-    shut_off_request(&approval, hosts, shut_off, to);
     return follow(a, watch, &approval, preview, err);
 }
 
@@ -232,12 +230,11 @@ static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
     struct drain_hosts hosts = {0};
     int rc = find_hosts(cli, a, &doc, &hosts, err);
     _cleanup_(freep) const char **names _unused_ = hosts.names;
-    _cleanup_(progress_watch_done) struct progress_watch watch = {
-        .cli = cli,
-        .kind = "drain",
-        .hosts = hosts.names,
-        .n_hosts = hosts.n,
-        .to = cli->format == CLI_JSON ? stderr : stdout};
+    _cleanup_(progress_watch_done) struct progress_watch watch = {.cli = cli,
+                                                                  .kind = "drain",
+                                                                  .hosts = hosts.names,
+                                                                  .n_hosts = hosts.n,
+                                                                  .to = cli_text_stream(cli)};
     if (rc == 0 && a->follow)
         return follow(a, &watch, NULL, NULL, err);
     if (rc < 0 || (rc = drain_fallbacks_find(cli, &hosts, &a->fallbacks, err)) < 0 ||
@@ -286,19 +283,17 @@ static int drain_list(const struct cli *cli, struct err *err)
     _cleanup_json_ json_t *doc = NULL;
     if (cli_call(cli, "/v1/maintenance", NULL, &doc, err) < 0)
         return -(int)err->code;
-    if (cli->format == CLI_JSON) {
-        cli_print_json(json_object_get(doc, "hosts"));
+    _cleanup_json_ json_t *records = json_incref(json_at(doc, "hosts"));
+    if (cli_print_or_tidy(cli, &records))
         return 0;
-    }
-    text_tidy_json(&doc);
-    table_print_all(stdout, list_columns, ARRAY_SIZE(list_columns), json_at(doc, "hosts"), false);
-    JSON_EACH (record, json_at(doc, "hosts")) {
+    table_print_all(stdout, list_columns, ARRAY_SIZE(list_columns), records, false);
+    JSON_EACH (record, records) {
         if (text_at(record, "progress.state") == NULL)
             continue; /* a cordoned host */
         _cleanup_(freep) char *line = progress_describe(json_at(record, "progress"));
         printf("%s: %s\n", text_of(record, "host"), line);
     }
-    _cleanup_json_ json_t *shut_off = shut_off_of_records(json_object_get(doc, "hosts"));
+    _cleanup_json_ json_t *shut_off = shut_off_of_records(records);
     shut_off_print(stdout, shut_off);
     drain_schedule_print_all(cli);
     return 0;

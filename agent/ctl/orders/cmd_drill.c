@@ -3,8 +3,9 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/plan/self_approval.h"
-#include "agent/ctl/plan/wait.h"
+#include "agent/ctl/orders/host_order.h"
+#include "agent/ctl/plan/plan_requests.h"
+#include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
 struct drill_args {
@@ -36,6 +37,40 @@ static int request(const struct cli *cli, const char *type, const char *host, st
     return self_approve_request(&approval, answer, &a->wait);
 }
 
+/* All plans are approved together, so the hosts boot at the same time. */
+static int wake_together(const struct cli *cli, const json_t *hosts, struct drill_args *a,
+                         struct err *err)
+{
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    _cleanup_json_ json_t *steps = json_array();
+    _cleanup_(freep) char *names = text_join_names(hosts, "name", TEXT_NAMES_SHOWN);
+    int status = 0;
+    if (sign_open(cli, &a->sign, &signer, err) < 0)
+        return cli_failed(err);
+    struct self_approval approval = self_approval_open(cli, signer, &a->sign, &a->wait);
+    if (approval.enabled && approval.ask && !confirm("Wake %s as %s?", names, sign_name(signer))) {
+        err_set(err, ERR_CANCELLED, "nothing was signed");
+        return cli_failed(err);
+    }
+    JSON_EACH (host, hosts)
+        plan_requests_add(steps, "/v1/power",
+                          json_pack("{s:s, s:s}", "type", "wake", "host", text_of(host, "name")),
+                          host);
+    if (plan_requests_submit(&approval, steps, err) < 0)
+        return cli_failed(err);
+    self_approval_hint(&approval);
+    a->wait.given = a->wait.given || approval.enabled;
+    JSON_EACH (step, steps) {
+        const char *error = text_at(step, "subject.error");
+        if (error != NULL)
+            text_print_line(stderr, "error: %s: %s", text_of(step, "subject.name"), error);
+        if (error != NULL ||
+            wait_answered(cli, json_at(step, "response"), !approval.enabled, &a->wait) != 0)
+            status = 1;
+    }
+    return status;
+}
+
 CLI_COMMAND(
     cmd_drill, struct drill_args, a,
     (.name = "host drill", .formats = CLI_JSON, .min = 1, .max = 1),
@@ -53,9 +88,10 @@ CLI_COMMAND(
 }
 
 CLI_COMMAND(
-    cmd_host_wake, struct drill_args, a, (.name = "host wake", .formats = CLI_JSON, .max = 1),
-    "usage: skein host wake [--reason TEXT] [--yes] [--wait[=SECONDS]] HOST | --all\n\n"
-    "Wake a host in standby or offline. Policies leave the host up for at least an hour\n"
+    cmd_host_wake, struct drill_args, a,
+    (.name = "host wake", .formats = CLI_JSON, .max = HOST_ORDER_MAX),
+    "usage: skein host wake [--reason TEXT] [--yes] [--wait[=SECONDS]] HOST... | --all\n\n"
+    "Wake hosts in standby or offline. Policies leave a host up for at least an hour\n"
     "(limits.min_up_s). To keep the host up for good, give it the tag standby=never. Requires\n"
     "the operator or admin role.\n\n" SELF_APPROVAL_HELP,
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
@@ -63,23 +99,24 @@ CLI_COMMAND(
     OPTION("--all", a.all, "wake all hosts in standby, each with its own plan"),
     EXAMPLES("  skein host wake --yes --wait hv4\n"))
 {
-    _cleanup_json_ json_t *response = NULL;
-    int status = 0;
+    _cleanup_json_ json_t *response = NULL, *hosts = json_array();
     if (a.all == (cli->n_operands > 0))
-        return cli_usage(cli, "specify either a host or --all");
-    if (!a.all)
+        return cli_usage(cli, "specify either hosts or --all");
+    if (wait_check(cli, &a.wait) != 0 || sign_check(cli, &a.sign) != 0)
+        return 2;
+    if (cli->n_operands == 1)
         return request(cli, "wake", cli->operands[0], &a, err);
-    if (cli_call(cli, "/v1/hosts?fields=name,state", NULL, &response, err) < 0)
+    for (int i = 0; i < cli->n_operands; i++)
+        json_array_append_new(hosts, json_pack("{s:o?}", "name", json_string(cli->operands[i])));
+    if (a.all && cli_call(cli, "/v1/hosts?fields=name,state", NULL, &response, err) < 0)
         return cli_failed(err);
-    if (json_find_object_by_string(json_at(response, "hosts"), "state", "standby") == NULL)
-        fputs("No host is in standby.\n", stderr);
-    JSON_EACH (host, json_at(response, "hosts")) {
-        if (!json_path_equals(host, "state", "standby"))
-            continue;
-        int rc = request(cli, "wake", text_of(host, "name"), &a, err);
-        status = MAX(status, rc);
-    }
-    return status;
+    JSON_EACH (host, json_at(response, "hosts"))
+        if (json_path_equals(host, "state", "standby"))
+            json_array_append(hosts, host);
+    if (json_array_size(hosts) > 0)
+        return wake_together(cli, hosts, &a, err);
+    fputs("No host is in standby.\n", stderr);
+    return 0;
 }
 
 CLI_COMMAND(

@@ -284,11 +284,8 @@ CLI_COMMAND(
         return cli_failed(err);
     if (vm != NULL)
         json_object_set_new(ha, "vms", json_pack("[O]", vm));
-    if (cli->format == CLI_JSON) {
-        cli_print_json(ha);
+    if (cli_print_or_tidy(cli, &ha))
         return 0;
-    }
-    text_tidy_json(&ha);
     print_consent(ha);
     print_cluster(ha);
     print_fencing(ha);

@@ -92,11 +92,9 @@ static int check_empty(const struct cli *cli, bool allow_active, json_t **ret_sh
 
 static void say_done(const struct cli *cli, const struct order *order, const json_t *answer)
 {
-    if (cli->format == CLI_JSON) {
-        cli_print_json(answer);
+    _cleanup_json_ json_t *tidy = json_deep_copy(answer);
+    if (cli_print_or_tidy(cli, &tidy))
         return;
-    }
-    _cleanup_json_ json_t *tidy = text_sanitize_json_copy(answer);
     for (int i = 0; i < cli->n_operands; i++)
         printf("%s is %s, by %s\n", cli->operands[i], order->done, text_or(tidy, "person", "?"));
 }

@@ -142,7 +142,7 @@ static int forecast(const struct cli *cli, const struct start_args *a, json_t *c
     if (cli->format == CLI_JSON && a->dry_run)
         cli_print_json(doc);
     else
-        roll_print_forecast(cli->format == CLI_JSON ? stderr : stdout, doc);
+        roll_print_forecast(cli_text_stream(cli), doc);
     const json_t *blocked = json_object_get(doc, "blocked");
     size_t backups = 0;
     JSON_EACH (item, blocked)
@@ -173,7 +173,7 @@ static int sign_roll(const struct cli *cli, const struct start_args *a, json_t *
     msec needed = lifetime_within_windows(lifetime_for_work(0, sat_add(drains, programs), 0),
                                           json_object_get(command, "windows"), args_now());
     needed = MAX(needed, (msec)a->sign.lifetime_default * 1000);
-    sign_print_lifetime(cli->format == CLI_JSON ? stderr : stdout, signer, needed, drains);
+    sign_print_lifetime(cli_text_stream(cli), signer, needed, drains);
     return sign_post_for(cli, signer, needed, json_incref(command), "/v1/roll", ret, err);
 }
 

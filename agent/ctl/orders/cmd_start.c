@@ -4,6 +4,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
+#include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/plan/placement.h"
 #include "agent/ctl/plan/reservations.h"
 #include "agent/ctl/plan/self_approval.h"
@@ -104,14 +105,17 @@ static int request_start(const struct cli *cli, const struct signer *signer, jso
     const char *uuid = text_of(command, "uuid");
     _cleanup_json_ json_t *steps = list_tag_steps(uuid, tags), *before = json_object();
     struct err ignored; /* a failed undo only leaves unused tags behind */
-    batch_add(steps, "/v1/migrations", command);
+    json_t *start = batch_add(steps, "/v1/migrations", command);
     if (read_present_tags(cli, uuid, tags, before, err) < 0)
         return -(int)err->code;
-    int rc = batch_post(cli, signer, 0, steps, ret, err);
+    int rc = batch_post(cli, signer, steps, err);
+    if (rc == 0)
+        rc = batch_wait_for_plan(cli, start, err);
+    *ret = json_incref(json_at(start, "response"));
     /* The leader can still find no plan after the voters have stored the request and the tags. */
     _cleanup_json_ json_t *undo = list_tag_steps(uuid, before);
-    if (rc < 0 && rc != -ERR_TIMEOUT && rc != -ERR_UNKNOWN)
-        batch_post(cli, signer, 0, undo, NULL, &ignored);
+    if (rc < 0 && !wait_is_outage(err) && rc != -ERR_UNKNOWN)
+        batch_post(cli, signer, undo, &ignored);
     return rc;
 }
 

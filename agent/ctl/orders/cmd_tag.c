@@ -188,7 +188,7 @@ static int send_changes(const struct cli *cli, const struct sign_args *sign, jso
         if (rc > 0)
             json_array_append(changing, step);
     }
-    if (batch_post(cli, signer, 0, changing, NULL, err) < 0)
+    if (batch_post(cli, signer, changing, err) < 0)
         return -(int)err->code;
     return json_array_size(changing) > 0;
 }

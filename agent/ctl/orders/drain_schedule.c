@@ -102,8 +102,7 @@ int drain_schedule_submit(const struct cli *cli, const struct sign_args *sign, j
     }
     if (command_preview_unsigned(cli, command, err) < 0)
         return -(int)err->code;
-    drain_print_preview(cli->format == CLI_JSON ? stderr : stdout, preview, !sign->yes,
-                        cli->format == CLI_WIDE);
+    drain_print_preview(cli_text_stream(cli), preview, !sign->yes, cli->format == CLI_WIDE);
     if (!sign->yes && !isatty(STDIN_FILENO))
         return err_set(err, ERR_CANCELLED,
                        "cannot ask for confirmation without a terminal; use --yes");

@@ -16,10 +16,10 @@ json_t *shut_off_of_records(const json_t *records);
 /* Says which VMs stay and which move. Prints nothing for an empty list. */
 void shut_off_print(FILE *to, const json_t *list);
 
-/* Requests an offline migration of each VM that has a destination, and adds "plan" to it. Each
- * request has a plan of its own. A refusal is printed and does not stop the other requests. */
-void shut_off_request(struct self_approval *approval, const struct drain_hosts *hosts, json_t *list,
-                      FILE *to);
+/* Signs the command `drain` (taken) together with an offline migration of each VM that has a
+ * destination (plan_requests.h). A VM that the leader refuses is printed and left out. */
+int shut_off_submit(struct self_approval *approval, const json_t *list, const char *route,
+                    json_t *drain, FILE *to, struct err *err);
 
 /* Waits until those plans have ended; limit 0: as long as that takes. ERR_CONFLICT if one of the
  * VMs has not moved. */

@@ -1,6 +1,5 @@
 #include "agent/ctl/orders/restore_follow.h"
 
-#include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/plan/plan_series.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
@@ -19,11 +18,10 @@ int restore_confirm(const struct self_approval *approval, const struct drain_hos
     if (cli_call(approval->cli, "/v1/maintenance", NULL, &doc, err) < 0)
         return -(int)err->code;
     text_tidy_json(&doc);
-    _cleanup_json_ json_t *holds = vm_find_holds(approval->cli);
     JSON_EACH (record, json_at(doc, "hosts")) {
         const char *host = text_at(record, "host");
         JSON_EACH (vm, json_at(record, "away")) {
-            if (!drain_names(hosts, host) || json_object_get(holds, text_of(vm, "uuid")) != NULL)
+            if (!drain_names(hosts, host) || json_path_is_true(vm, "held"))
                 continue;
             buf_addf(&moves, "  %s -> %s\n", text_or(vm, "vm", "?"), host);
             n++;
@@ -74,13 +72,12 @@ int restore_follow(struct self_approval *approval, const struct drain_hosts *hos
                    const struct wait_args *wait, json_t *answer, struct err *err)
 {
     const struct cli *cli = approval->cli;
-    _cleanup_(progress_watch_done) struct progress_watch watch = {
-        .cli = cli,
-        .kind = "restore",
-        .hosts = hosts->names,
-        .n_hosts = hosts->n,
-        .to = cli->format == CLI_JSON ? stderr : stdout,
-        .gives_up = true};
+    _cleanup_(progress_watch_done) struct progress_watch watch = {.cli = cli,
+                                                                  .kind = "restore",
+                                                                  .hosts = hosts->names,
+                                                                  .n_hosts = hosts->n,
+                                                                  .to = cli_text_stream(cli),
+                                                                  .gives_up = true};
     _cleanup_(plan_series_done) struct plan_series series = {
         .approval = approval, .side = "to", .needs_success = true};
     _cleanup_(freep) char *continuation =

@@ -213,8 +213,7 @@ static int watch_roll(struct wait_loop *loop, struct err *err)
 
 int roll_follow(const struct cli *cli, msec limit, struct err *err)
 {
-    struct roll_watch w = {
-        .progress = {.cli = cli, .to = cli->format == CLI_JSON ? stderr : stdout}};
+    struct roll_watch w = {.progress = {.cli = cli, .to = cli_text_stream(cli)}};
     struct wait_loop loop = {.arg = &w,
                              .limit = limit,
                              .is_prompt = true,

@@ -26,11 +26,6 @@
 #define ENDING_MIB 100         /* the last migration is about to end if less data remains */
 #define ENDING_POLL_MS 200
 
-static FILE *progress_stream(const struct cli *cli)
-{
-    return cli->format == CLI_JSON ? stderr : stdout;
-}
-
 /* ---- the order ---- */
 
 static int put_hosts(const json_t *snapshot, const char *site, json_t *order, const char *key,
@@ -109,9 +104,9 @@ static int show(const struct cli *cli, const struct site_drain_args *a, const js
     if (is_result && cli->format == CLI_JSON)
         cli_print_json(doc);
     else
-        site_print(progress_stream(cli), doc);
+        site_print(cli_text_stream(cli), doc);
     if (!is_result || cli->format != CLI_JSON)
-        shut_off_print(progress_stream(cli), json_object_get(doc, "shut_off"));
+        shut_off_print(cli_text_stream(cli), json_object_get(doc, "shut_off"));
     return a->page != NULL ? write_page(a->page, doc, err) : 0;
 }
 
@@ -152,7 +147,7 @@ static int report(const struct cli *cli, const struct site_drain_args *a, struct
     if (forecast_rest(cli, drain, &rest, err) < 0)
         return -(int)err->code;
     if (json_path_equals(drain, "state", "stopped"))
-        text_print_line(progress_stream(cli), "The drain has stopped: %s",
+        text_print_line(cli_text_stream(cli), "The drain has stopped: %s",
                         text_or(drain, "reason", "?"));
     return show_report(cli, a, drain, rest, err);
 }
@@ -245,8 +240,8 @@ static int look(struct wait_loop *loop, struct err *err)
     loop->interval = clock_mono() < f->ending_until ? ENDING_POLL_MS : WAIT_INTERVAL_MS;
     char *line = progress_line(f->status, drain, f->rest);
     if (f->line == NULL || strcmp(f->line, line) != 0)
-        fprintf(progress_stream(cli), "%s\n", line);
-    fflush(progress_stream(cli));
+        fprintf(cli_text_stream(cli), "%s\n", line);
+    fflush(cli_text_stream(cli));
     free(f->line);
     f->line = line;
     return wait_pending(err, "the drain has not ended");
@@ -259,7 +254,7 @@ static int follow(const struct cli *cli, const struct site_drain_args *a, msec l
     _cleanup_(freep) char *continuation =
         xasprintf("the drain continues; try: %s", SHELL("skein drain --site %s --follow", a->site));
     struct wait_loop loop = {
-        .arg = &f, .limit = limit, .notices = progress_stream(cli), .continuation = continuation};
+        .arg = &f, .limit = limit, .notices = cli_text_stream(cli), .continuation = continuation};
     if (wait_run(&loop, look, err) < 0)
         return -(int)err->code;
     const json_t *drain =
@@ -295,32 +290,11 @@ static void warn_of_settings(const struct cli *cli)
             fputs("warning: some hosts are in no site; see: skein host list -o wide\n", stderr);
 }
 
-/* Requests offline migrations for the forecast's shut-off VMs, and waits for them with --wait. */
-static int move_shut_off(const struct cli *cli, const struct signer *signer,
-                         const struct sign_args *sign, const struct wait_args *wait, json_t *list,
-                         FILE *to, struct err *err)
-{
-    _cleanup_json_ json_t *moving = json_array();
-    _cleanup_(freep) const char **names = xcalloc(json_array_size(list) + 1, sizeof(char *));
-    struct drain_hosts sources = {.names = names};
-    JSON_EACH (vm, list) {
-        if (text_at(vm, "to") == NULL)
-            continue;
-        json_array_append(moving, vm);
-        names[sources.n++] = text_at(vm, "host");
-    }
-    if (sources.n == 0)
-        return 0;
-    struct self_approval approval = self_approval_open(cli, signer, sign, wait);
-    shut_off_request(&approval, &sources, moving, to);
-    return wait->given ? shut_off_wait(cli, moving, wait_limit_ms(wait), to, err) : 0;
-}
-
 static int start(const struct cli *cli, const struct site_drain_args *a,
                  const struct sign_args *sign, const struct wait_args *wait, json_t *order,
                  struct err *err)
 {
-    _cleanup_json_ json_t *doc = NULL, *answer = NULL;
+    _cleanup_json_ json_t *doc = NULL;
     warn_of_settings(cli);
     if (forecast(cli, order, a->include_shut_off, &doc, err) < 0 ||
         show(cli, a, doc, a->dry_run, err) < 0)
@@ -331,8 +305,7 @@ static int start(const struct cli *cli, const struct site_drain_args *a,
     _cleanup_(sign_closep) struct signer *signer = NULL;
     if (sign_open(cli, sign, &signer, err) < 0)
         return -(int)err->code;
-    sign_print_lifetime(cli->format == CLI_JSON ? stderr : stdout, signer, (msec)LIFETIME_S * 1000,
-                        seconds * 1000);
+    sign_print_lifetime(cli_text_stream(cli), signer, (msec)LIFETIME_S * 1000, seconds * 1000);
     if (!sign->yes &&
         !confirm("Move these VMs from %s to %s, without further approvals?", a->site, a->to_site))
         return err_set(err, ERR_CANCELLED, "nothing was signed");
@@ -342,9 +315,15 @@ static int start(const struct cli *cli, const struct site_drain_args *a,
                                   (json_int_t)number_at(doc, "vms"), "mib",
                                   (json_int_t)number_at(doc, "predicted.mib"), "seconds",
                                   (json_int_t)seconds));
-    if (sign_post(cli, signer, json_incref(order), "/v1/orders", &answer, err) < 0 ||
-        move_shut_off(cli, signer, sign, wait, json_object_get(doc, "shut_off"),
-                      progress_stream(cli), err) < 0)
+    _cleanup_json_ json_t *moving = json_array();
+    JSON_EACH (vm, json_at(doc, "shut_off"))
+        if (text_at(vm, "to") != NULL)
+            json_array_append(moving, vm);
+    struct self_approval approval = self_approval_open(cli, signer, sign, wait);
+    FILE *to = cli_text_stream(cli);
+    if (shut_off_submit(&approval, moving, "/v1/orders", json_incref(order), to, err) < 0)
+        return -(int)err->code;
+    if (wait->given && shut_off_wait(cli, moving, wait_limit_ms(wait), to, err) < 0)
         return -(int)err->code;
     if (wait->given)
         return follow(cli, a, wait_limit_ms(wait), err);
@@ -373,7 +352,7 @@ static int pause_drain(const struct cli *cli, const struct site_drain_args *a,
     }
     if (json_array_size(removed) == 0)
         return not_drained(a->site, err);
-    if (batch_post(cli, signer, 0, steps, NULL, err) < 0)
+    if (batch_post(cli, signer, steps, err) < 0)
         return -(int)err->code;
     _cleanup_json_ json_t *result = json_pack("{s:s, s:O}", "site", a->site, "removed", removed);
     _cleanup_(freep) char *resume = site_drain_format_command(newest);

@@ -29,16 +29,14 @@ static bool has_succeeded(const json_t *doc, const char *action)
 /* [{"uuid", "to"}]: each VM to where its first move took it from. Lines for people on `to`. */
 static int moves_back(const json_t *doc, FILE *to, json_t **ret, struct err *err)
 {
-    _cleanup_json_ json_t *moves = json_array();
-    JSON_EACH (step, json_at(doc, "body.steps")) {
-        JSON_EACH (action, json_object_get(step, "actions")) {
-            const char *uuid = text_of(action, "uuid"), *from = text_of(action, "from");
-            if (!text_is_move(action) || !has_succeeded(doc, text_of(action, "id")) ||
-                json_find_object_by_string(moves, "uuid", uuid) != NULL)
-                continue;
-            json_array_append_new(moves, json_pack("{s:s, s:s}", "uuid", uuid, "to", from));
-            fprintf(to, "  %s  back to %s\n", text_or(action, "vm", "?"), from);
-        }
+    _cleanup_json_ json_t *moves = json_array(), *actions = plan_list_actions(json_at(doc, "body"));
+    JSON_EACH (action, actions) {
+        const char *uuid = text_of(action, "uuid"), *from = text_of(action, "from");
+        if (!text_is_move(action) || !has_succeeded(doc, text_of(action, "id")) ||
+            json_find_object_by_string(moves, "uuid", uuid) != NULL)
+            continue;
+        json_array_append_new(moves, json_pack("{s:s, s:s}", "uuid", uuid, "to", from));
+        fprintf(to, "  %s  back to %s\n", text_or(action, "vm", "?"), from);
     }
     fflush(to);
     if (json_array_size(moves) == 0)
@@ -73,7 +71,7 @@ static int request(const struct cli *cli, const struct rollback_args *args, stru
     char digest[HASH_HEX_SIZE];
     int rc;
     if ((rc = read_plan(cli, &doc, digest, err)) < 0 ||
-        (rc = moves_back(doc, cli->format == CLI_JSON ? stderr : stdout, &moves, err)) < 0)
+        (rc = moves_back(doc, cli_text_stream(cli), &moves, err)) < 0)
         return rc;
     _cleanup_json_ json_t *command =
         json_pack("{s:s, s:s%, s:s, s:O}", "type", "rollback", "plan", digest,

@@ -51,7 +51,7 @@ static int sign_vote(const struct cli *cli, const struct verb *verb, const struc
     if (args->this_plan_only || strcmp(verb->type, "approve") != 0)
         json_object_del(json_object_get(doc, "gate"), "later_plans");
     *ret_drain = json_path_equals(doc, "body.class", "drain");
-    FILE *output = cli->format == CLI_JSON ? stderr : stdout;
+    FILE *output = cli_text_stream(cli);
     msec needed = 0;
     plan_view(output, doc, cli->format == CLI_WIDE);
     fflush(stdout);
@@ -77,11 +77,9 @@ static int sign_vote(const struct cli *cli, const struct verb *verb, const struc
 static void say_done(const struct cli *cli, const struct verb *verb, bool drain, bool follows,
                      json_t *answer)
 {
-    if (cli->format == CLI_JSON) {
-        cli_print_json(answer);
+    _cleanup_json_ json_t *tidy = json_incref(answer);
+    if (cli_print_or_tidy(cli, &tidy))
         return;
-    }
-    _cleanup_json_ json_t *tidy = text_sanitize_json_copy(answer);
     const char *plan = text_or(tidy, "plan", "?"), *state = text_or(tidy, "state", "?");
     printf("%s by %s: plan %s", verb->done, text_or(tidy, "person", "?"), plan);
     if (follows) /* the next lines show the state */

@@ -468,24 +468,13 @@ static size_t count_left_behind(const json_t *doc)
     return json_object_size(names);
 }
 
-static size_t count_actions(const json_t *doc)
+static void view_sum(FILE *to, const json_t *doc, const json_t *actions)
 {
-    size_t n = 0;
-    JSON_EACH (step, json_at(doc, "body.steps"))
-        n += json_array_size(json_object_get(step, "actions"));
-    return n;
-}
-
-static void view_sum(FILE *to, const json_t *doc)
-{
-    size_t steps = json_array_size(json_at(doc, "body.steps")), moves = count_actions(doc);
+    size_t steps = json_array_size(json_at(doc, "body.steps")), moves = json_array_size(actions);
     const char *word = "move";
-    int64_t mib = 0;
-    JSON_EACH (step, json_at(doc, "body.steps"))
-        JSON_EACH (action, json_object_get(step, "actions")) {
-            word = text_is_move(action) ? word : "action";
-            mib = sat_add(mib, MAX(number_at(action, "estimate.mib"), 0));
-        }
+    int64_t mib = sum_at(actions, "estimate.mib");
+    JSON_EACH (action, actions)
+        word = text_is_move(action) ? word : "action";
     int64_t span = number_at(doc, "body.predicted.makespan_ms");
     fprintf(to, "%zu %s%s in %zu step%s", moves, word, moves == 1 ? "" : "s", steps,
             steps == 1 ? "" : "s");
@@ -503,12 +492,13 @@ static void view_plan(const struct view *v)
 {
     FILE *to = v->to;
     const json_t *doc = v->doc, *body = json_object_get(doc, "body");
+    _cleanup_json_ json_t *actions = plan_list_actions(body);
     /* The line of a single action is its own summary. */
-    bool has_totals = v->wide || (count_actions(doc) != 1 && v->printed == NULL);
+    bool has_totals = v->wide || (json_array_size(actions) != 1 && v->printed == NULL);
     view_head(v);
     view_steps(v);
     if (has_totals)
-        view_sum(to, doc);
+        view_sum(to, doc, actions);
     plan_print_transfer_notes(to, json_at(body, "predicted"), v->wide);
     plan_print_cautions(to, body);
     plan_print_rules(to, body);

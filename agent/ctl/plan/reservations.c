@@ -70,11 +70,8 @@ int reservations_command_release(const struct cli *cli, const char *name)
     struct err err = {0};
     if (reservations_ask_release(cli, name, &answer, &err) < 0)
         return cli_failed(&err);
-    if (cli->format == CLI_JSON) {
-        cli_print_json(answer);
+    if (cli_print_or_tidy(cli, &answer))
         return 0;
-    }
-    text_tidy_json(&answer);
     JSON_EACH (row, json_at(answer, "released"))
         printf("Released the capacity for %s on %s.\n", text_or(row, "name", "an unnamed VM"),
                text_or(row, "host", "-"));

@@ -63,7 +63,7 @@ int plan_fetch_verified(const struct cli *cli, const char *id, json_t **ret,
     return 0;
 }
 
-static bool plan_awaits_approval(const json_t *doc)
+bool plan_awaits_approval(const json_t *doc)
 {
     const char *state = text_of(doc, "state");
     return strcmp(state, "PENDING_APPROVAL") == 0 || strcmp(state, "RECOMMENDED") == 0;
@@ -101,11 +101,6 @@ msec plan_announce_approval(FILE *to, const json_t *doc, const struct signer *si
     return needed;
 }
 
-static FILE *output(const struct self_approval *a)
-{
-    return a->cli->format == CLI_JSON ? stderr : stdout;
-}
-
 json_t *plan_make_vote(const char *type, const json_t *doc, const char *digest, bool rollback)
 {
     json_t *command = json_pack("{s:s, s:s%, s:s}", "type", type, "plan", digest,
@@ -116,8 +111,9 @@ json_t *plan_make_vote(const char *type, const json_t *doc, const char *digest, 
     return command;
 }
 
-int self_approval_vote(const struct self_approval *a, const json_t *doc, const char *digest,
-                       bool approve, msec needed, struct err *err)
+/* Approves a verified plan for the time `needed`, or cancels it. */
+static int self_approval_vote(const struct self_approval *a, const json_t *doc, const char *digest,
+                              bool approve, msec needed, struct err *err)
 {
     _cleanup_json_ json_t *answer = NULL;
     _cleanup_(freep) char *path =
@@ -152,17 +148,15 @@ static enum coverage coverage_of(const json_t *doc, const char *side, const char
 {
     enum coverage coverage = COVERED;
     const char *class = text_of(doc, "body.class");
-    const json_t *steps = json_at(doc, "body.steps");
+    _cleanup_json_ json_t *actions = plan_list_actions(json_at(doc, "body"));
     if (strcmp(class, "drain") != 0 && strcmp(class, "restore") != 0 && strcmp(class, "user") != 0)
         return OTHER_ACTIONS;
-    JSON_EACH (step, steps) {
-        JSON_EACH (action, json_object_get(step, "actions")) {
-            if (texts_contain_n(hosts, n_hosts, text_or(action, side, text_of(action, "host"))))
-                continue;
-            if (!text_is_move(action) && !json_path_equals(action, "type", "wake"))
-                return OTHER_ACTIONS;
-            coverage = OTHER_MIGRATIONS;
-        }
+    JSON_EACH (action, actions) {
+        if (texts_contain_n(hosts, n_hosts, text_or(action, side, text_of(action, "host"))))
+            continue;
+        if (!text_is_move(action) && !json_path_equals(action, "type", "wake"))
+            return OTHER_ACTIONS;
+        coverage = OTHER_MIGRATIONS;
     }
     return coverage;
 }
@@ -184,9 +178,11 @@ bool self_approve_for_hosts(struct self_approval *a, const char *id, const char 
         JSON_EACH (host, json_object_get(scope, "hosts")) /* another user may drain hosts too */
             if (!texts_contain_n(hosts, n_hosts, or_empty(json_string_value(host))))
                 json_object_del(json_object_get(doc, "gate"), "later_plans");
-        plan_view_for_requester(output(a), doc, a->cli->format == CLI_WIDE, a->printed);
-        fflush(output(a));
-        msec needed = plan_announce_approval(output(a), doc, a->signer, &a->announced);
+        plan_view_for_requester(cli_text_stream(a->cli), doc, a->cli->format == CLI_WIDE,
+                                a->printed);
+        fflush(cli_text_stream(a->cli));
+        msec needed =
+            plan_announce_approval(cli_text_stream(a->cli), doc, a->signer, &a->announced);
         if (coverage == OTHER_ACTIONS)
             rc = err_set(&err, ERR_DENIED, "the plan has actions that you did not request");
         else if (coverage == OTHER_MIGRATIONS && a->ask &&
@@ -223,9 +219,9 @@ int self_approve_request(struct self_approval *a, const json_t *answer,
         return cli_failed(&err);
     if (a->cli->format != CLI_JSON && !isatty(STDOUT_FILENO))
         puts(id); /* scripts read the ID from the first line */
-    plan_view_for_requester(output(a), doc, a->cli->format == CLI_WIDE, NULL);
+    plan_view_for_requester(cli_text_stream(a->cli), doc, a->cli->format == CLI_WIDE, NULL);
     fflush(stdout);
-    msec needed = plan_announce_approval(output(a), doc, a->signer, &a->announced);
+    msec needed = plan_announce_approval(cli_text_stream(a->cli), doc, a->signer, &a->announced);
     if (a->ask && !confirm("Run plan %s as %s?", id, sign_name(a->signer))) {
         if (self_approval_vote(a, doc, digest, false, 0, &err) == 0)
             err_set(&err, ERR_CANCELLED, "plan %s was cancelled, and nothing was changed", id);

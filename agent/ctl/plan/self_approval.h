@@ -40,10 +40,6 @@ int plan_fetch_verified(const struct cli *cli, const char *id, json_t **ret,
 msec plan_announce_approval(FILE *to, const json_t *doc, const struct signer *signer,
                             msec *announced);
 
-/* Approves a verified plan for the time `needed`, or cancels it. */
-int self_approval_vote(const struct self_approval *a, const json_t *doc, const char *digest,
-                       bool approve, msec needed, struct err *err);
-
 /* Shows and approves a waiting plan of a drain or restore that the user has confirmed. The
  * confirmation covers the actions whose member `side` ("from" or "to") is one of the hosts; a plan
  * with other migrations needs another confirmation. A refusal is printed and clears a->enabled.
@@ -59,6 +55,7 @@ int self_approve_request(struct self_approval *a, const json_t *answer,
 /* Tells the user how to run the next request in one step, if that is possible. */
 void self_approval_hint(const struct self_approval *a);
 
+bool plan_awaits_approval(const json_t *doc);
 bool plan_approved_by(const json_t *doc, const char *person);
 /* Returns the command that approves, rejects, cancels, pauses or resumes the verified plan. */
 json_t *plan_make_vote(const char *type, const json_t *doc, const char *digest, bool rollback);

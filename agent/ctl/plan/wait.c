@@ -31,6 +31,20 @@ msec wait_limit_ms(const struct wait_args *args)
     return limit_of(args, &seconds, &err) < 0 ? 0 : (msec)seconds * 1000;
 }
 
+int plan_check_success(const json_t *doc, struct err *err)
+{
+    const char *id = text_of(doc, "id");
+    if (json_path_equals(doc, "state", "SUCCEEDED")) {
+        if (!progress_has_state(json_at(doc, "plan_progress"), "failed"))
+            return 0;
+        _cleanup_(freep) char *why = progress_describe(json_at(doc, "plan_progress"));
+        return err_set(err, ERR_CONFLICT, "%s", why);
+    }
+    _cleanup_(freep) char *state = text_state_of(doc);
+    return err_set(err, json_path_equals(doc, "state", "CANCELLED") ? ERR_CANCELLED : ERR_CONFLICT,
+                   "plan %s ended as %s; try: %s", id, state, SHELL("skein report %s", id));
+}
+
 int wait_for_plan(const struct cli *cli, const char *id, const struct wait_args *args)
 {
     _cleanup_json_ json_t *doc = NULL;
@@ -41,19 +55,9 @@ int wait_for_plan(const struct cli *cli, const char *id, const struct wait_args 
         cli_print_json(doc);
     if (rc < 0)
         return cli_failed(&err);
-    const char *state = text_or(doc, "state", "?");
-    bool is_complete = strcmp(state, "SUCCEEDED") == 0;
-    if (is_complete && progress_has_state(json_at(doc, "plan_progress"), "failed")) {
-        _cleanup_(freep) char *why = progress_describe(json_at(doc, "plan_progress"));
-        err_set(&err, ERR_CONFLICT, "%s", why);
-        return cli_failed(&err);
-    }
-    if (is_complete || text_is(args->wanted, state))
+    if (args->wanted != NULL && json_path_equals(doc, "state", args->wanted))
         return 0;
-    _cleanup_(freep) char *whole = text_state_of(doc);
-    err_set(&err, strcmp(state, "CANCELLED") == 0 ? ERR_CANCELLED : ERR_CONFLICT,
-            "plan %s ended as %s; try: %s", id, whole, SHELL("skein report %s", id));
-    return cli_failed(&err);
+    return plan_check_success(doc, &err) < 0 ? cli_failed(&err) : 0;
 }
 
 int wait_answered(const struct cli *cli, const json_t *answer, bool approval,

@@ -20,6 +20,8 @@ struct wait_args {
 
 int wait_check(const struct cli *cli, const struct wait_args *args); /* 0, or 2: said */
 msec wait_limit_ms(const struct wait_args *args);                    /* 0: no limit */
+/* Returns an error unless the ended plan has succeeded. */
+int plan_check_success(const json_t *doc, struct err *err);
 /* Follows the plan (progress on stdout, on stderr with -o json, whose last document is then
  * printed) and returns the exit status. */
 int wait_for_plan(const struct cli *cli, const char *id, const struct wait_args *args);

@@ -92,5 +92,6 @@ int policy_version_check(const char *what, const struct policy_params *p, struct
 
 /* Prints whether a version that has become active plans drains (core/planning/drain_policy.c). */
 void policy_print_drain_role(const struct policy_version *v);
+bool policy_operand_is_file(const char *operand);
 
 #endif

@@ -210,11 +210,6 @@ static void warn_if_none_sleeps(const struct cli *cli, const char *policy)
         fprintf(stderr, "warning: %s saves no power yet, because %s\n", policy, why);
 }
 
-static bool names_file(const char *operand)
-{
-    return strchr(operand, '/') != NULL || ends_with(operand, ".lua");
-}
-
 static int read_file_operand(const char *path, const struct auto_args *args,
                              struct policy_version *ret, struct err *err)
 {
@@ -322,7 +317,7 @@ static int make_automatic(const struct cli *cli, const struct auto_args *args, s
     _cleanup_(policy_version_done) struct policy_version v = {0};
     _cleanup_(sign_closep) struct signer *signer = NULL;
     int rc;
-    bool is_file = names_file(name);
+    bool is_file = policy_operand_is_file(name);
     if (is_file && read_file_operand(name, args, &v, err) < 0)
         return -(int)err->code;
     name = is_file ? v.name : name;
@@ -419,7 +414,7 @@ static int make_manual_in_steps(const struct cli *cli, const struct signer *sign
     _cleanup_json_ json_t *steps = json_array();
     JSON_EACH (order, ending)
         batch_add_order_removal(steps, order);
-    if (batch_post(cli, signer, 0, steps, NULL, err) < 0)
+    if (batch_post(cli, signer, steps, err) < 0)
         return -(int)err->code;
     if (v->name != NULL && !json_path_equals(record, "active.digest", v->digest) &&
         promote(cli, signer, v, err) < 0)
@@ -433,7 +428,7 @@ static int make_manual(const struct cli *cli, const struct auto_args *args,
                        struct policy_version *v, json_t *removed, struct err *err)
 {
     const char *name = cli->operands[0];
-    if (names_file(name) && read_file_operand(name, args, v, err) < 0)
+    if (policy_operand_is_file(name) && read_file_operand(name, args, v, err) < 0)
         return -(int)err->code;
     name = v->name != NULL ? v->name : name;
     _cleanup_json_ json_t *record = NULL, *doc = NULL;

@@ -5,21 +5,21 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/plan_args.h"
 #include "agent/ctl/policy/cmd_policy.h"
+#include "agent/ctl/show/text.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 #include "tls/pki/file.h"
 
-static json_t *moves_of(const json_t *steps)
+static json_t *moves_of(const json_t *body)
 {
+    _cleanup_json_ json_t *actions = plan_list_actions(body);
     json_t *moves = json_array();
-    JSON_EACH (step, steps) {
-        JSON_EACH (a, json_object_get(step, "actions"))
-            json_array_append_new(
-                moves, json_pack("{s:s, s:O?, s:s, s:s, s:s}", "vm", text_of(a, "vm"), "uuid",
-                                 json_object_get(a, "uuid"), "from", text_of(a, "from"), "to",
-                                 text_of(a, "to"), "reason", text_of(a, "reason")));
-    }
+    JSON_EACH (a, actions)
+        json_array_append_new(moves, json_pack("{s:s, s:O?, s:s, s:s, s:s}", "vm", text_of(a, "vm"),
+                                               "uuid", json_object_get(a, "uuid"), "from",
+                                               text_of(a, "from"), "to", text_of(a, "to"), "reason",
+                                               text_of(a, "reason")));
     return moves;
 }
 
@@ -32,19 +32,8 @@ static int run(struct plan_args *a, const char *path, const char *snapshot, size
     int rc = plan_args_run_policy(a, snapshot, len, &r, err);
     if (rc < 0)
         return rc;
-    *ret = json_pack("{s:s, s:o}", "reason", text_of(r.body, "reason"), "moves",
-                     moves_of(json_object_get(r.body, "steps")));
+    *ret = json_pack("{s:s, s:o}", "reason", text_of(r.body, "reason"), "moves", moves_of(r.body));
     return 0;
-}
-
-static bool has_move(const json_t *moves, const json_t *m)
-{
-    JSON_EACH (x, moves)
-        if (json_equal(json_object_get(x, "uuid"), json_object_get(m, "uuid")) &&
-            json_path_equals(x, "vm", text_of(m, "vm")) &&
-            json_path_equals(x, "to", text_of(m, "to")))
-            return true;
-    return false;
 }
 
 /* The moves of `of` that `in` has too (both), or has not. */
@@ -52,7 +41,8 @@ static json_t *pick(const json_t *of, const json_t *in, bool both)
 {
     json_t *out = json_array();
     JSON_EACH (m, json_object_get(of, "moves"))
-        if (has_move(json_object_get(in, "moves"), m) == both)
+        if ((json_find_object_by_two_members(json_at(in, "moves"), m, "uuid", "to") != NULL) ==
+            both)
             json_array_append(out, m);
     return out;
 }

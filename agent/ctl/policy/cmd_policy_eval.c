@@ -15,14 +15,6 @@
 #include "proto/json_read.h"
 #include "tls/pki/file.h"
 
-static long count_actions(const json_t *body)
-{
-    long n = 0;
-    JSON_EACH (step, json_object_get(body, "steps"))
-        n += (long)json_array_size(json_object_get(step, "actions"));
-    return n;
-}
-
 static void print_hooks(const json_t *health)
 {
     JSON_EACH_MEMBER (name, h, json_object_get(health, "hooks")) {
@@ -64,19 +56,18 @@ static void print_waits(const json_t *asked)
         printf("waits    %zu actions, for the approval of %s\n", json_array_size(asked), list);
 }
 
-static void print_moves(const json_t *body)
+static void print_moves(const json_t *actions)
 {
-    _cleanup_json_ json_t *steps = text_sanitize_json_copy(json_at(body, "steps"));
-    JSON_EACH (step, steps)
-        JSON_EACH (a, json_at(step, "actions"))
-            if (json_path_equals(a, "type", "migrate"))
-                printf("move     %s: %s -> %s: %s\n", text_of(a, "vm"), text_of(a, "from"),
-                       text_of(a, "to"), text_of(a, "reason"));
-            else
-                printf("%-8s %s\n", text_of(a, "type"), text_of(a, "reason"));
+    _cleanup_json_ json_t *shown = text_sanitize_json_copy(actions);
+    JSON_EACH (a, shown)
+        if (json_path_equals(a, "type", "migrate"))
+            printf("move     %s: %s -> %s: %s\n", text_of(a, "vm"), text_of(a, "from"),
+                   text_of(a, "to"), text_of(a, "reason"));
+        else
+            printf("%-8s %s\n", text_of(a, "type"), text_of(a, "reason"));
 }
 
-static void print_text(const struct worker_result *r)
+static void print_text(const struct worker_result *r, const json_t *actions)
 {
     if (json_list_contains(json_at(r->manifest, "hooks"), "trigger"))
         printf("policy   %s (class %s, goal %s)\n", text_of(r->manifest, "name"),
@@ -84,10 +75,10 @@ static void print_text(const struct worker_result *r)
     else
         printf("policy   %s\n", text_of(r->manifest, "name"));
     printf("reason   %s\n", text_of(r->body, "reason"));
-    printf("plan     %ld actions in %zu steps, %zu refusals\n", count_actions(r->body),
+    printf("plan     %zu actions in %zu steps, %zu refusals\n", json_array_size(actions),
            json_array_size(json_object_get(r->body, "steps")),
            json_array_size(json_object_get(r->body, "refused")));
-    print_moves(r->body);
+    print_moves(actions);
     JSON_EACH_MEMBER (subject, wish, json_at(r->health, "unmet"))
         printf("unmet    %s\n", or_empty(json_string_value(wish)));
     print_waits(json_object_get(r->body, "approvals_required"));
@@ -97,11 +88,11 @@ static void print_text(const struct worker_result *r)
     print_lines("warning", r->warnings);
 }
 
-static int print_json(const struct worker_result *r, struct err *err)
+static int print_json(const struct worker_result *r, const json_t *actions, struct err *err)
 {
     _cleanup_json_ json_t *doc = json_pack(
         "{s:O?, s:s, s:I, s:I, s:I, s:O?, s:O?, s:O?, s:O?, s:O?}", "policy", r->manifest, "reason",
-        text_of(r->body, "reason"), "actions", (json_int_t)count_actions(r->body), "steps",
+        text_of(r->body, "reason"), "actions", (json_int_t)json_array_size(actions), "steps",
         (json_int_t)json_array_size(json_object_get(r->body, "steps")), "refusals",
         (json_int_t)json_array_size(json_object_get(r->body, "refused")), "health", r->health,
         "notes", r->notes, "printed", r->log, "warnings", r->warnings, "approvals_required",
@@ -131,14 +122,14 @@ static void warn_of_active_params(const struct plan_args *a, const char *snapsho
 static int eval(const struct plan_args *a, const char *snapshot, size_t len, struct err *err)
 {
     _cleanup_(worker_result_done) struct worker_result r = {0};
-    int rc = plan_args_run_policy(a, snapshot, len, &r, err);
-    if (rc == 0)
-        warn_of_active_params(a, snapshot, len, r.manifest);
-    if (rc == 0 && a->json)
-        rc = print_json(&r, err);
-    else if (rc == 0)
-        print_text(&r);
-    return rc;
+    if (plan_args_run_policy(a, snapshot, len, &r, err) < 0)
+        return -(int)err->code;
+    _cleanup_json_ json_t *actions = plan_list_actions(r.body);
+    warn_of_active_params(a, snapshot, len, r.manifest);
+    if (a->json)
+        return print_json(&r, actions, err);
+    print_text(&r, actions);
+    return 0;
 }
 
 struct eval_args {

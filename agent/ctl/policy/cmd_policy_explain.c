@@ -2,6 +2,7 @@
  * cluster with its active policies, or of a snapshot with one. */
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/params.h"
+#include "agent/ctl/common/plan_args.h"
 #include "agent/ctl/common/stored_policies.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "agent/ctl/policy/explain_vm.h"
@@ -11,35 +12,7 @@
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
-#define PLANS_LOOKED_AT 20 /* for the one that brought the VM to its host */
-
 /* ---- what is asked ---- */
-
-struct words {
-    const char *snapshot, *policy, *at, *seed, *lua_ms;
-    struct policy_params params;
-    char *text, *params_text; /* the snapshot and the parameters, owned */
-};
-
-static void words_done(struct words *w)
-{
-    policy_params_done(&w->params);
-    free(w->text);
-    free(w->params_text);
-}
-
-/* The options of a run; 0, or 2: said. */
-static int take_run(const struct cli *cli, struct words *w, struct worker_request *run)
-{
-    int lua_ms = 0, rc;
-    *run = (struct worker_request){.task = WORKER_PLAN, .power = true};
-    if ((rc = cli_seed(cli, w->seed, &run->has_seed, &run->seed)) != 0 ||
-        (rc = cli_time(cli, "--at", w->at, &run->has_at, &run->at)) != 0 ||
-        (rc = cli_quantity(cli, "--lua-ms", w->lua_ms, UNIT_MILLISECONDS, 600000, &lua_ms)) != 0)
-        return rc;
-    run->limits.lua_ms = lua_ms;
-    return policy_params_take(cli, &w->params);
-}
 
 static int add_policy(struct explain_vm *x, const json_t *stored, const char *operand,
                       struct err *err)
@@ -70,17 +43,19 @@ static int add_active(struct explain_vm *x, const json_t *stored, const json_t *
     return 0;
 }
 
-static int read_input(const struct cli *cli, struct words *w, struct explain_vm *x, struct err *err)
+/* *ret_text is the snapshot, which x borrows. */
+static int read_input(const struct cli *cli, const struct plan_args *w, struct explain_vm *x,
+                      char **ret_text, struct err *err)
 {
     _cleanup_json_ json_t *stored = NULL, *list = NULL;
     /* Only the leader knows all VMs. Without one, this request is refused, and says so. */
     if (w->snapshot == NULL && cli_call(cli, "/v1/policies", NULL, &list, err) < 0)
         return -(int)err->code;
-    if (policy_read_snapshot(cli, w->snapshot, w->policy, &w->text, &x->run.snapshot_len, err) <
+    if (policy_read_snapshot(cli, w->snapshot, w->policy, ret_text, &x->run.snapshot_len, err) <
             0 ||
-        stored_policies_parse(w->text, x->run.snapshot_len, &stored, err) < 0)
+        stored_policies_parse(*ret_text, x->run.snapshot_len, &stored, err) < 0)
         return -(int)err->code;
-    x->run.snapshot = w->text;
+    x->run.snapshot = *ret_text;
     if (w->policy != NULL)
         return add_policy(x, stored, w->policy, err);
     return add_active(x, stored, json_at(list, "policies"), err);
@@ -88,43 +63,21 @@ static int read_input(const struct cli *cli, struct words *w, struct explain_vm 
 
 /* ---- who brought it there ---- */
 
-static bool brought(const json_t *plan, const json_t *doc)
-{
-    JSON_EACH (step, json_at(plan, "body.steps")) {
-        JSON_EACH (action, json_object_get(step, "actions")) {
-            if (!json_equal(json_object_get(action, "uuid"), json_object_get(doc, "uuid")))
-                continue;
-            JSON_EACH (result, json_object_get(plan, "results"))
-                if (json_equal(json_object_get(result, "action"), json_object_get(action, "id")) &&
-                    json_path_equals(result, "state", "SUCCEEDED"))
-                    return json_equal(json_object_get(action, "to"), json_object_get(doc, "host"));
-        }
-    }
-    return false;
-}
-
 /* Where it has moved lately: the plan that did it, if one did. */
 static void add_plan(const struct cli *cli, json_t *doc)
 {
+    _cleanup_json_ json_t *why = NULL, *plan = NULL;
     struct err err;
-    int looked_at = 0;
-    _cleanup_json_ json_t *plans = NULL;
-    if (text_at(doc, "since") == NULL || cli_call(cli, "/v1/plans", NULL, &plans, &err) < 0)
+    if (text_at(doc, "since") == NULL ||
+        cli_http_get_json(cli, &why, &err, "/v1/vms/%s/why", text_of(doc, "uuid")) < 0)
         return;
-    JSON_EACH (p, json_object_get(plans, "plans")) {
-        _cleanup_json_ json_t *plan = NULL;
-        if (number_at(p, "succeeded") <= 0)
-            continue;
-        if (looked_at++ == PLANS_LOOKED_AT ||
-            cli_http_get_json(cli, &plan, &err, "/v1/plans/%s", text_of(p, "id")) < 0)
-            return;
-        if (!brought(plan, doc))
-            continue;
+    const json_t *move = json_find_object_by_string(json_at(why, "reasons"), "code", "migrated");
+    if (text_at(move, "plan") != NULL &&
+        cli_http_get_json(cli, &plan, &err, "/v1/plans/%s", text_at(move, "plan")) == 0)
         json_object_set_new(doc, "plan",
-                            json_pack("{s:s, s:s?, s:s}", "id", text_or(p, "id", "?"), "policy",
-                                      text_at(p, "policy"), "reason", text_of(p, "reason")));
-        return;
-    }
+                            json_pack("{s:s, s:s?, s:s}", "id", text_of(plan, "id"), "policy",
+                                      text_at(plan, "body.policy.name"), "reason",
+                                      text_of(plan, "body.reason")));
 }
 
 /* ---- for people ---- */
@@ -182,15 +135,18 @@ static void print_answers(const json_t *doc)
     table_print(t, stdout);
 }
 
-static int explain(const struct cli *cli, struct words *w, struct explain_vm *x, struct err *err)
+static int explain(const struct cli *cli, const struct plan_args *w, struct explain_vm *x,
+                   struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    int rc = read_input(cli, w, x, err);
-    if (rc == 0 && w->params.all != NULL && x->n > 0) {
+    _cleanup_(freep) char *snapshot = NULL, *params_text = NULL;
+    x->run = plan_args_make_request(w);
+    int rc = read_input(cli, w, x, &snapshot, err);
+    if (rc == 0 && w->params != NULL && x->n > 0) {
         _cleanup_json_ json_t *params = params_for_policy(
-            w->params.all, w->params.texts, x->policies[0].source, x->policies[0].len);
-        rc = canon_dump(params, &w->params_text, NULL, err);
-        x->run.params = w->params_text;
+            w->params, w->texts.params, x->policies[0].source, x->policies[0].len);
+        rc = canon_dump(params, &params_text, NULL, err);
+        x->run.params = params_text;
     }
     if (rc == 0)
         rc = explain_vm_run(x, &doc, err);
@@ -198,11 +154,8 @@ static int explain(const struct cli *cli, struct words *w, struct explain_vm *x,
         return rc;
     if (w->snapshot == NULL)
         add_plan(cli, doc);
-    if (cli->format == CLI_JSON) {
-        cli_print_json(doc);
+    if (cli_print_or_tidy(cli, &doc))
         return 0;
-    }
-    text_tidy_json(&doc);
     print_where(doc);
     table_print_all(stdout, policy_columns, ARRAY_SIZE(policy_columns), json_at(doc, "policies"),
                     false);
@@ -211,7 +164,7 @@ static int explain(const struct cli *cli, struct words *w, struct explain_vm *x,
 }
 
 CLI_COMMAND(
-    cmd_policy_explain, struct words, given,
+    cmd_policy_explain, struct plan_args, given,
     (.name = "policy explain", .formats = CLI_JSON, .min = 1, .max = 3),
     "usage: skein policy explain [OPTION]... VM [HOST]\n"
     "       skein policy explain --snapshot FILE [OPTION]... POLICY VM [HOST]\n\n"
@@ -222,12 +175,12 @@ CLI_COMMAND(
     OPTION("--policy FILE", given.policy, "Evaluate only this policy, which need not be active"),
     OPTION("--snapshot FILE", given.snapshot,
            "Use this snapshot instead of the running cluster; - is standard input"),
-    OPTION("--at TIME", given.at,
+    OPTION("--at TIME", given.texts.at,
            "Evaluate as of TIME, such as 2026-11-22T01:30:00Z (default: taken_at)"),
-    OPTION("--param NAME=VALUE", given.params.texts,
+    OPTION("--param NAME=VALUE", given.texts.params,
            "Set a parameter of the policies; may be repeated"),
-    OPTION("--seed N", given.seed, "Use this seed instead of the snapshot's"),
-    OPTION("--lua-ms N", given.lua_ms,
+    OPTION("--seed N", given.texts.seed, "Use this seed instead of the snapshot's"),
+    OPTION("--lua-ms N", given.texts.lua_ms,
            "Limit the CPU time of each policy's Lua code to N milliseconds"),
     HELP_ENTRY("-o json", "Print the result as JSON"),
     EXAMPLES(
@@ -236,9 +189,10 @@ CLI_COMMAND(
         "  skein policy explain --policy mine.lua -o json web1 | jq '.answers[] | select(.code)'\n"
         "  skein policy explain --snapshot now.json --at 2026-11-23T02:00:00Z night.lua web1\n"))
 {
-    _cleanup_(words_done) struct words w = given;
+    _cleanup_(plan_args_done) struct plan_args w = given;
     _cleanup_(explain_vm_done) struct explain_vm x = {0};
-    int rc = take_run(cli, &w, &x.run);
+    w.may_use_cluster = true;
+    int rc = plan_args_validate_and_convert(&w, cli);
     if (rc != 0)
         return rc;
     int first = w.snapshot != NULL && w.policy == NULL; /* the policy's file */

@@ -1,4 +1,5 @@
 /* skein policy list, shadow, promote, revert: the versions of policies that the cluster holds. */
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/params.h"
 #include "agent/ctl/common/shipped.h"
@@ -204,11 +205,8 @@ CLI_PLAIN_COMMAND(
         record = json_pack("{s:s, s:s, s:s}", "name", name, "state", "off", "mode", "off");
     json_array_append(list, record);
     policy_values_add(cli, list);
-    if (cli->format == CLI_JSON) {
-        cli_print_json(record);
+    if (cli_print_or_tidy(cli, &record))
         return 0;
-    }
-    text_tidy_json(&record);
     table_print_details(stdout, list_columns, ARRAY_SIZE(list_columns), record);
     print_details(record);
     print_last_output(json_at(record, "run"), "active");
@@ -362,7 +360,7 @@ static int send_version(const struct cli *cli, const struct sign_args *sign, con
         return err_set(err, ERR_INVALID, "policy %s: its text is not UTF-8", v->name);
     json_t *command = json_pack("{s:s, s:s, s:s, s:o*}", "type", type, "policy", v->name, "digest",
                                 v->digest, "source", source);
-    return sign_command(cli, sign, command, "/v1/policies", ret, err);
+    return sign_previewed(cli, sign, command, "/v1/policies", ret, err);
 }
 
 static void print_done(const struct cli *cli, const json_t *answer, const char *done)
@@ -373,17 +371,16 @@ static void print_done(const struct cli *cli, const json_t *answer, const char *
 
 /* ---- shadow ---- */
 
-static bool is_file(const char *operand)
+bool policy_operand_is_file(const char *operand)
 {
-    size_t n = strlen(operand);
-    return strchr(operand, '/') != NULL || (n > 4 && strcmp(operand + n - 4, ".lua") == 0);
+    return strchr(operand, '/') != NULL || ends_with(operand, ".lua");
 }
 
 /* 0 when the operand is a file or a policy's name, which *ret_file says; or 2: said. */
 static int operand_check(const struct cli *cli, bool *ret_file)
 {
     const char *operand = cli->operands[0];
-    *ret_file = is_file(operand);
+    *ret_file = policy_operand_is_file(operand);
     if (!*ret_file && strspn(operand, POLICY_NAME_CHARS) != strlen(operand))
         return cli_usage(cli, "\"%.64s\" is neither a policy's name nor a file", operand);
     return 0;
@@ -445,22 +442,6 @@ CLI_COMMAND(
 }
 
 /* ---- promote ---- */
-
-/* A standing order for another version of it approves nothing any more: better said at once. */
-static void warn_of_orders(const struct cli *cli, const struct policy_version *v)
-{
-    _cleanup_json_ json_t *doc = NULL;
-    struct err err = {0};
-    if (cli_get(cli, "/v1/orders", &doc, &err) < 0)
-        return;
-    JSON_EACH (o, json_object_get(doc, "orders"))
-        if (json_path_equals(o, "policy", v->name) &&
-            !json_path_equals(o, "policy_digest", v->digest))
-            printf("standing order %.12s is for version %.12s: plans of version %.12s wait for "
-                   "approval until you add a standing order for it, or run: %s\n",
-                   text_or(o, "id", "?"), text_or(o, "policy_digest", "?"), v->digest,
-                   SHELL("skein policy auto %s", v->name));
-}
 
 /* The version that is promoted is not the one in shadow, which goes on being asked. */
 static void tell_shadow(const struct cli *cli, const struct policy_version *v)
@@ -526,7 +507,6 @@ CLI_COMMAND(
         return cli_failed(err);
     print_done(cli, answer, "is active");
     if (cli->format != CLI_JSON) {
-        warn_of_orders(cli, &v);
         tell_shadow(cli, &v);
         policy_print_drain_role(&v);
     }

@@ -22,12 +22,9 @@
 void estimate_assume_installed(json_t *snapshot, const struct model *m,
                                const struct installation *how)
 {
-    struct model after = *m;
+    _cleanup_(installed_draft_done) struct model after = installed_draft(m);
     if (m->n_hosts == 0)
         return;
-    _cleanup_(freep) struct model_host *hosts =
-        xmemdup(m->hosts, (size_t)m->n_hosts * sizeof *hosts);
-    after.hosts = hosts;
     installed_assume(&after, how);
     json_put_text(snapshot, "storage_local",
                   storage_local_disk_rule_to_string(after.storage_local));
@@ -39,12 +36,13 @@ void estimate_assume_installed(json_t *snapshot, const struct model *m,
         if (h == MODEL_NONE)
             continue;
         _cleanup_json_ json_t *update =
-            json_pack("{s:s, s:b, s:{s:b, s:b}}", "state", host_state_name(hosts[h].state), "voter",
-                      hosts[h].voter == TRI_YES, "power", "can_wake", hosts[h].can_wake == TRI_YES,
-                      "standby_allowed", hosts[h].standby_allowed == TRI_YES);
+            json_pack("{s:s, s:b, s:{s:b, s:b}}", "state", host_state_name(after.hosts[h].state),
+                      "voter", after.hosts[h].voter == TRI_YES, "power", "can_wake",
+                      after.hosts[h].can_wake == TRI_YES, "standby_allowed",
+                      after.hosts[h].standby_allowed == TRI_YES);
         json_object_update_recursive(doc, update);
         json_object_del(json_at(doc, "power"), "reserve_obstacle");
-        json_put_text(json_at(doc, "power"), "reserve_obstacle", hosts[h].reserve_obstacle);
+        json_put_text(json_at(doc, "power"), "reserve_obstacle", after.hosts[h].reserve_obstacle);
     }
 }
 

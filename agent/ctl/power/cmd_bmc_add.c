@@ -585,8 +585,7 @@ CLI_COMMAND(
     _cleanup_(addition_done) struct addition a = {.args = &args,
                                                   .session = {.cli = cli, .place = args.place},
                                                   .bmcs = json_object(),
-                                                  .progress =
-                                                      cli->format == CLI_JSON ? stderr : stdout};
+                                                  .progress = cli_text_stream(cli)};
     if (cli->n_operands == 0 && args.file == NULL)
         return cli_usage(cli, "specify BMCs such as hv3=ipmi://192.0.2.13, or --file");
     if (args.place.local && args.on != NULL)

@@ -1,10 +1,6 @@
 /* skein power status and skein power disable. */
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/fetch.h"
-#include "agent/ctl/common/wait_loop.h"
-#include "agent/ctl/plan/plan_view.h"
-#include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "agent/ctl/policy/policy_values.h"
 #include "agent/ctl/power/commands.h"
@@ -13,8 +9,6 @@
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/energy.h"
-#include "proto/base/clock.h"
-#include "proto/base/quantity.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
 
@@ -71,19 +65,6 @@ static void print_remedies(const json_t *hosts)
     }
 }
 
-/* Returns the end of the present pause as a new reference, or NULL. */
-static json_t *fetch_pause_end(const struct cli *cli)
-{
-    _cleanup_json_ json_t *config = fetch_optional(cli, "/v1/config");
-    const json_t *setting =
-        json_find_object_by_string(json_at(config, "settings"), "key", ENERGY_PAUSE_KEY);
-    msec until;
-    if (quantity_parse_time(text_of(setting, "value"), (struct time_rules){0}, &until,
-                            &(struct err){0}) < 0)
-        return NULL;
-    return until > clock_wall() ? json_string(TIME_TEXT(until)) : NULL;
-}
-
 static CLI_PLAIN_COMMAND(cmd_power_status, (.name = "power status", .formats = CLI_JSON),
                          "usage: skein power status [-o table|json]\n\n"
                          "Show whether power saving is on, and what keeps each host awake.\n",
@@ -95,8 +76,7 @@ static CLI_PLAIN_COMMAND(cmd_power_status, (.name = "power status", .formats = C
     bool enabled = false;
     JSON_EACH_MEMBER (name, mode, policies)
         enabled = enabled || text_is(json_string_value(mode), "auto");
-    json_object_update_new(doc, json_pack("{s:b, s:o?, s:O}", "enabled", enabled, "paused_until",
-                                          fetch_pause_end(cli), "policies", policies));
+    json_object_update_new(doc, json_pack("{s:b, s:O}", "enabled", enabled, "policies", policies));
     JSON_EACH (host, json_at(doc, "hosts"))
         json_object_set_new(host, "stays_awake", json_pack("s?", text_at(host, "awake.message")));
     cli_print_result(cli, doc, "Power saving is %s\n",
@@ -104,8 +84,9 @@ static CLI_PLAIN_COMMAND(cmd_power_status, (.name = "power status", .formats = C
     if (cli->format == CLI_JSON)
         return 0;
     if (text_at(doc, "paused_until") != NULL)
-        printf("It is paused until %s. To end the pause early, run: skein power resume\n",
-               text_at(doc, "paused_until"));
+        local_time_printf(
+            stdout, "It is paused until %s. To end the pause early, run: skein power resume\n",
+            text_at(doc, "paused_until"));
     JSON_EACH_MEMBER (name, mode, policies)
         printf("Policy %s: %s\n", name, json_string_value(mode));
     text_tidy_json(&doc);
@@ -134,77 +115,6 @@ static int list_sleepers(const struct steps *s, json_t *names, struct err *err)
             strcasecmp(text_of(host, "tags.standby"), "keep") != 0)
             json_array_append(names, json_at(host, "name"));
     return 0;
-}
-
-/* A standby that has already begun cannot be cancelled, and its host must be woken too. */
-static int wait_for_policy_plans(const struct steps *s, const json_t *policies, struct err *err)
-{
-    _cleanup_json_ json_t *doc = NULL;
-    if (steps_fetch(s, "/v1/plans", &doc, err) < 0)
-        return -(int)err->code;
-    JSON_EACH (plan, json_at(doc, "plans")) {
-        _cleanup_json_ json_t *ended = NULL;
-        bool runs = json_path_equals(plan, "state", "ONGOING") ||
-                    json_path_equals(plan, "state", "CANCELLING");
-        if (runs && json_object_get(policies, text_of(plan, "policy")) != NULL &&
-            plan_follow(s->cli, text_of(plan, "id"), steps_output(s), 0, &ended, err) < 0)
-            return -(int)err->code;
-    }
-    return 0;
-}
-
-struct wake_plan {
-    struct self_approval *approval;
-    const char *id, *host;
-};
-
-static int approve_wake_plan(struct wait_loop *loop, struct err *err)
-{
-    const struct wake_plan *plan = loop->arg;
-    if (self_approve_for_hosts(plan->approval, plan->id, "to", &plan->host, 1))
-        return WAIT_DONE;
-    return err_set(
-        err, ERR_UNAVAILABLE,
-        "cannot approve the plan that wakes %s, because no leader answers; try: skein status",
-        plan->host);
-}
-
-/* All plans are approved first, so that the hosts boot at the same time. */
-static int wake_hosts(const struct steps *s, const json_t *names, struct err *err)
-{
-    _cleanup_(sign_closep) struct signer *signer = NULL;
-    _cleanup_json_ json_t *plans = json_object();
-    struct err failure = {0};
-    if (sign_open(s->cli, &s->sign, &signer, err) < 0)
-        return -(int)err->code;
-    struct self_approval approval =
-        self_approval_open(s->cli, signer, &s->sign, &(struct wait_args){.given = true});
-    JSON_EACH (name, names) {
-        _cleanup_json_ json_t *answer = NULL;
-        const char *host = json_string_value(name);
-        if (sign_post(s->cli, signer, json_pack("{s:s, s:s}", "type", "wake", "host", host),
-                      "/v1/power", &answer, err) < 0) {
-            failure = *err;
-            continue;
-        }
-        json_put_string(plans, host, text_of(answer, "plan"));
-        struct wake_plan plan = {
-            .approval = &approval, .id = text_of(answer, "plan"), .host = host};
-        if (wait_run(&(struct wait_loop){.arg = &plan}, approve_wake_plan, err) < 0)
-            return -(int)err->code;
-        if (!approval.enabled)
-            steps_print(s, "Another user must approve plan %.12s, which wakes %s.\n",
-                        text_of(answer, "plan"), host);
-    }
-    JSON_EACH_MEMBER (host, id, plans) {
-        _cleanup_json_ json_t *ended = NULL;
-        if (plan_follow(s->cli, json_string_value(id), steps_output(s), 0, &ended, err) < 0)
-            return -(int)err->code;
-        if (!json_path_equals(ended, "state", "SUCCEEDED"))
-            err_set(&failure, ERR_UNAVAILABLE, "%s did not wake; try: skein bmc check", host);
-    }
-    *err = failure;
-    return -(int)err->code;
 }
 
 static int plan_disabling(const struct steps *s, const struct disable_args *a, json_t **ret,
@@ -256,23 +166,26 @@ static int switch_policies_off(const struct steps *s, const json_t *policies, st
     return 0;
 }
 
+static bool is_running_for(const json_t *plan, const void *policies)
+{
+    return list_has_word("ONGOING CANCELLING", ' ', text_of(plan, "state")) &&
+           json_object_get(policies, text_of(plan, "policy")) != NULL;
+}
+
 static int disable(const struct steps *s, const json_t *changes, struct err *err)
 {
+    /* A standby that has already begun cannot be cancelled, and its host must be woken too. */
     if (switch_policies_off(s, json_at(changes, "policies"), err) < 0 ||
-        wait_for_policy_plans(s, json_at(changes, "policies"), err) < 0 ||
+        steps_follow_plans(s, is_running_for, json_at(changes, "policies"), err) < 0 ||
         list_sleepers(s, json_at(changes, "wake"), err) < 0 ||
-        wake_hosts(s, json_at(changes, "wake"), err) < 0)
+        steps_wake(s, json_at(changes, "wake"), err) < 0)
         return -(int)err->code;
     JSON_EACH (host, json_at(changes, "restore"))
         if (!steps_run(s, cmd_restore, json_pack("[s, s, O]", "restore", "--wait", host)))
             return err_set(err, ERR_UNAVAILABLE, "cannot restore %s", json_string_value(host));
-    if (json_path_is_true(changes, "reset_estimate") &&
-        !steps_run(s, cmd_config, json_pack("[s, s, s]", "config", "unset", ENERGY_ESTIMATE_KEY)))
-        return err_set(err, ERR_UNAVAILABLE, "cannot remove the setting " ENERGY_ESTIMATE_KEY);
-    if (json_path_is_true(changes, "reset_voters") &&
-        !steps_run(s, cmd_config, json_pack("[s, s, s]", "config", "unset", "raft.wanted")))
-        return err_set(err, ERR_UNAVAILABLE, "cannot reset the number of voters");
-    return 0;
+    if (steps_unset(s, ENERGY_ESTIMATE_KEY, err) < 0)
+        return -(int)err->code;
+    return json_path_is_true(changes, "reset_voters") ? steps_unset(s, "raft.wanted", err) : 0;
 }
 
 static CLI_COMMAND(

@@ -17,7 +17,6 @@
 #include "agent/ctl/power/wake_tests.h"
 #include "agent/ctl/setup/fleet.h"
 #include "agent/ctl/show/text.h"
-#include "planner/core/awake.h"
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "proto/base/clock.h"
 #include "proto/json_read.h"
@@ -104,12 +103,14 @@ static int fetch_model(struct wait_loop *loop, struct err *err _unused_)
 /* The estimate is for the nights after the pause. */
 static void assume_end_of_pause(struct enabling *e)
 {
-    for (struct model_host *h = e->model->hosts; h < e->model->hosts + e->model->n_hosts; h++) {
-        if (!starts_with(or_empty(h->stays_awake), AWAKE_PAUSE_PREFIX))
+    _cleanup_json_ json_t *power = fetch_optional(e->steps.cli, "/v1/power");
+    e->is_paused = text_at(power, "paused_until") != NULL;
+    JSON_EACH (host, json_at(power, "hosts")) {
+        int h = model_find_host(e->model, text_of(host, "host"));
+        if (h == MODEL_NONE || !json_path_is_true(host, "kept_by_pause"))
             continue;
-        e->is_paused = true;
-        h->standby_allowed = TRI_YES;
-        h->stays_awake = NULL;
+        e->model->hosts[h].standby_allowed = TRI_YES;
+        e->model->hosts[h].stays_awake = NULL;
     }
 }
 
@@ -412,7 +413,10 @@ static int apply(const struct enabling *e, json_t *result, struct err *err)
         !steps_run(&e->steps, cmd_config,
                    json_pack("[s, s, s, s]", "config", "set", STORAGE_LOCAL_KEY, "power")))
         return err_set(err, ERR_UNAVAILABLE, "cannot set " STORAGE_LOCAL_KEY);
-    if (power_replacements_wake(&e->steps, e->replaced, err) < 0)
+    _cleanup_json_ json_t *sleepers = json_array();
+    JSON_EACH_MEMBER (sleeper, preferred, e->replaced)
+        json_array_append_new(sleepers, json_string(sleeper));
+    if (steps_wake(&e->steps, sleepers, err) < 0)
         return -(int)err->code;
     if (power_issuer_hand_over(&e->steps, e->issuer, err) < 0)
         return -(int)err->code;

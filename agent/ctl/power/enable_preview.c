@@ -233,12 +233,9 @@ int enable_preview_explain_no_saving(const struct enabling *e)
 
     /* The reasons must not name what this command would have changed. */
     const struct installation how = enabling_plan_installation(e, e->voters);
-    struct model after = *e->model;
-    _cleanup_(freep) struct model_host *hosts =
-        xmemdup(after.hosts, (size_t)after.n_hosts * sizeof *hosts);
-    after.hosts = hosts;
+    _cleanup_(installed_draft_done) struct model after = installed_draft(e->model);
     installed_assume(&after, &how);
-    for (struct model_host *h = hosts; h < hosts + after.n_hosts; h++)
+    for (struct model_host *h = after.hosts; h < after.hosts + after.n_hosts; h++)
         if (json_object_get(e->pinned, h->name) != NULL)
             h->stays_awake = json_string_value(json_object_get(e->pinned, h->name));
     _cleanup_(freep) char *why = standby_describe_obstacles(&after, after.limits.n_plus);

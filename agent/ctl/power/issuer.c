@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/context.h"
-#include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/power/forecast.h"
@@ -41,10 +40,7 @@ struct power_issuer_move power_issuer_plan(struct model *m, const struct install
         if (successor == NULL || json_object_get(reachable, issuer->name) == NULL)
             continue;
 
-        struct model after = *m;
-        _cleanup_(freep) struct model_host *hosts =
-            xmemdup(m->hosts, (size_t)m->n_hosts * sizeof *hosts);
-        after.hosts = hosts;
+        _cleanup_(installed_draft_done) struct model after = installed_draft(m);
         assume_move(&after, from, model_find_host(m, successor));
         if (!power_forecast_any_host_sleeps(&after, how, m->limits.n_plus))
             continue;
@@ -67,26 +63,11 @@ static int run_setup(const struct steps *s, const struct fleet_options *options,
     _cleanup_(closep) int saved = dup(STDOUT_FILENO);
     if (saved < 0)
         return err_set(err, ERR_IO, "cannot redirect the output: %m");
-    dup2(fileno(steps_output(s)), STDOUT_FILENO);
+    dup2(fileno(cli_text_stream(s->cli)), STDOUT_FILENO);
     int rc = fleet_setup(&none, options, err);
     fflush(stdout);
     dup2(saved, STDOUT_FILENO);
     return rc;
-}
-
-/* A cluster-wide issuer.from overrides the agent.conf files, which now name the new issuer. */
-static int unset_cluster_setting(const struct steps *s, struct err *err)
-{
-    _cleanup_json_ json_t *config = NULL;
-    if (steps_fetch(s, "/v1/config", &config, err) < 0)
-        return -(int)err->code;
-    const json_t *setting =
-        json_find_object_by_string(json_at(config, "settings"), "key", "issuer.from");
-    if (!json_path_equals(setting, "source", "cluster"))
-        return 0;
-    if (!steps_run(s, cmd_config, json_pack("[s, s, s]", "config", "unset", "issuer.from")))
-        return err_set(err, ERR_UNAVAILABLE, "cannot remove the setting issuer.from");
-    return 0;
 }
 
 static bool has_lost_duty(const json_t *snapshot, const void *name)
@@ -111,7 +92,8 @@ int power_issuer_hand_over(const struct steps *s, struct power_issuer_move move,
                                           .consent = HOST_YES,
                                           .issuer = move.to,
                                           .staying = json_at(hosts, "hosts")};
-    if (run_setup(s, &options, err) < 0 || unset_cluster_setting(s, err) < 0)
+    /* A cluster-wide issuer.from overrides the agent.conf files, which now name the new issuer. */
+    if (run_setup(s, &options, err) < 0 || steps_unset(s, "issuer.from", err) < 0)
         return -(int)err->code;
     const struct wait_loop loop = {.limit = REPORT_TIMEOUT_MS};
     if (wait_for_response(loop, s->cli, "/v1/snapshot?fields=hosts", has_lost_duty, move.from, NULL,

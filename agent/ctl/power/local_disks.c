@@ -34,10 +34,7 @@ json_t *power_local_disks_list(const struct model *m, const struct installation 
 {
     if (m->n_hosts == 0 || !power_local_disks_need_consent(m))
         return NULL;
-    struct model after = *m;
-    _cleanup_(freep) struct model_host *hosts =
-        xmemdup(m->hosts, (size_t)m->n_hosts * sizeof *hosts);
-    after.hosts = hosts;
+    _cleanup_(installed_draft_done) struct model after = installed_draft(m);
     after.storage_local = STORAGE_LOCAL_POWER;
     installed_assume(&after, how);
     if (standby_compute_bound(&after, 0, m->limits.n_plus) == 0)
@@ -47,14 +44,14 @@ json_t *power_local_disks_list(const struct model *m, const struct installation 
     int64_t mib = 0;
     double seconds = 0;
     for (int h = 0; h < m->n_hosts; h++) {
-        if (standby_find_obstacle(&hosts[h]) != STANDBY_POSSIBLE)
+        if (standby_find_obstacle(&after.hosts[h]) != STANDBY_POSSIBLE)
             continue;
         if (!sleeping_reserve_host_has_pinned_vm(m, h, NULL) ||
             sleeping_reserve_host_has_pinned_vm(&after, h, NULL))
             continue;
-        json_array_append_new(names, json_string(hosts[h].name));
-        mib = sat_add(mib, sum_disk_mib(m, &hosts[h]));
-        seconds += estimate_seconds(&hosts[h], sum_disk_mib(m, &hosts[h]));
+        json_array_append_new(names, json_string(after.hosts[h].name));
+        mib = sat_add(mib, sum_disk_mib(m, &after.hosts[h]));
+        seconds += estimate_seconds(&after.hosts[h], sum_disk_mib(m, &after.hosts[h]));
     }
     if (json_array_size(names) == 0)
         return NULL;

@@ -1,8 +1,6 @@
 #include "agent/ctl/power/replacements.h"
 
-#include "agent/ctl/common/dispatch.h"
 #include "planner/core/constraints/spare_order.h"
-#include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
@@ -47,16 +45,4 @@ json_t *power_replacements_list(const struct model *m, const json_t *sleepers)
             json_put_string(replaced, sleeper, h->name);
     }
     return replaced;
-}
-
-int power_replacements_wake(const struct steps *s, const json_t *replaced, struct err *err)
-{
-    JSON_EACH_MEMBER (host, preferred, replaced) {
-        steps_print(s, "==> Waking %s%s\n", host,
-                    s->needs_approver ? " (needs an approver; see: skein plan list)" : "");
-        if (!steps_run(s, cmd_host_wake, json_pack("[s, s, s]", "wake", "--wait", host)))
-            return err_set(err, ERR_UNAVAILABLE, "%s did not wake; to find the cause, run: %s",
-                           host, SHELL("skein bmc check %s", host));
-    }
-    return 0;
 }

@@ -14,7 +14,4 @@ void power_replacements_assume_voter_wakes(struct model *m);
  * {HOST in standby: the preferred host that should sleep in its place}. */
 json_t *power_replacements_list(const struct model *m, const json_t *sleepers);
 
-/* Wakes the hosts in such an object. */
-int power_replacements_wake(const struct steps *s, const json_t *replaced, struct err *err);
-
 #endif

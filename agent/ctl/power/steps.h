@@ -1,4 +1,4 @@
-/* steps.h - runs other skein commands as the steps of skein power, with the user's connection and
+/* steps.h - runs other skein commands as the steps of a command, with the user's connection and
  * key. They run in this process, so a passphrase is requested only once. */
 #ifndef SKEIN_AGENT_CTL_POWER_STEPS_H
 #define SKEIN_AGENT_CTL_POWER_STEPS_H
@@ -20,11 +20,18 @@ struct steps {
  * appears only if it fails. With -o json, that output goes to stderr. */
 bool steps_run(const struct steps *s, int (*command)(int argc, char **argv), json_t *words);
 
-FILE *steps_output(const struct steps *s);
 void steps_print(const struct steps *s, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* Like cli_get(), but waits for the leader, which changes together with the voters. */
 int steps_fetch(const struct steps *s, const char *path, json_t **ret, struct err *err);
+
+/* Removes a cluster setting, if the cluster has it. */
+int steps_unset(const struct steps *s, const char *key, struct err *err);
+int steps_wake(const struct steps *s, json_t *hosts, struct err *err);
+/* Waits for the end of the selected plans of GET /v1/plans. */
+int steps_follow_plans(const struct steps *s,
+                       bool (*is_awaited)(const json_t *plan, const void *arg), const void *arg,
+                       struct err *err);
 
 #endif

@@ -10,16 +10,13 @@ json_t *power_votes_choose(const struct model *m, const struct installation *how
     json_t *names = json_array();
     if (!installed_choice_of_voters_matters(m))
         return names;
-    struct model after = *m;
-    _cleanup_(freep) struct model_host *hosts =
-        xmemdup(m->hosts, (size_t)m->n_hosts * sizeof *hosts);
-    after.hosts = hosts;
+    _cleanup_(installed_draft_done) struct model after = installed_draft(m);
     installed_assume(&after, how);
     bool has_changed = false;
     for (int h = 0; h < m->n_hosts; h++) {
-        if (hosts[h].voter == TRI_YES)
-            json_array_append_new(names, json_string(hosts[h].name));
-        if ((hosts[h].voter == TRI_YES) != (m->hosts[h].voter == TRI_YES))
+        if (after.hosts[h].voter == TRI_YES)
+            json_array_append_new(names, json_string(after.hosts[h].name));
+        if ((after.hosts[h].voter == TRI_YES) != (m->hosts[h].voter == TRI_YES))
             has_changed = true;
     }
     if (!has_changed)

@@ -5,7 +5,6 @@
 #include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/vm_holds.h"
-#include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/storage_rule.h"
@@ -100,26 +99,12 @@ static bool wait_until_on(const struct steps *s, const char *name)
 }
 
 /* After a failed wake-up, the policy and the leader repeat the test in plans of their own. */
-static bool may_be_test(const json_t *plan)
+static bool may_be_running_test(const json_t *plan, const void *arg _unused_)
 {
+    if (!list_has_word("ONGOING APPROVED", ' ', text_of(plan, "state")))
+        return false;
     return json_path_equals(plan, "class", "drill") || json_path_equals(plan, "class", "wake") ||
            json_path_equals(plan, "policy", POWER_POLICY);
-}
-
-static int follow_running_tests(const struct steps *s, struct err *err)
-{
-    _cleanup_json_ json_t *plans = NULL;
-    if (steps_fetch(s, "/v1/plans", &plans, err) < 0)
-        return -(int)err->code;
-    JSON_EACH (plan, json_at(plans, "plans")) {
-        _cleanup_json_ json_t *ended = NULL;
-        bool runs = json_path_equals(plan, "state", "ONGOING") ||
-                    json_path_equals(plan, "state", "APPROVED");
-        if (runs && may_be_test(plan) &&
-            plan_follow(s->cli, text_of(plan, "id"), steps_output(s), 0, &ended, err) < 0)
-            return -(int)err->code;
-    }
-    return 0;
 }
 
 static bool run_on_host(const struct steps *s, int (*command)(int, char **), const char *word,
@@ -173,7 +158,7 @@ static bool power_cycle_host(const struct steps *s, const char *name)
 {
     if (run_on_host(s, cmd_drill, "drill", name, "Powering off and on, for up to 20 minutes"))
         return true;
-    follow_running_tests(s, &(struct err){0});
+    steps_follow_plans(s, may_be_running_test, NULL, &(struct err){0});
     _cleanup_json_ json_t *host = fetch_host(s, name);
     return has_passed(host);
 }
@@ -236,7 +221,7 @@ static int test_host_across_elections(const struct steps *s, const char *name, s
         if (rc > 0 || attempt == ATTEMPTS_MAX || fetch_term(s) == term)
             return rc;
         steps_print(s, "    Resuming, because the leader has changed\n");
-        if (follow_running_tests(s, err) < 0)
+        if (steps_follow_plans(s, may_be_running_test, NULL, err) < 0)
             return -(int)err->code;
     }
 }
@@ -259,7 +244,7 @@ int wake_tests_run(const struct steps *s, const char *voter, json_t *result, str
         const char *name = or_empty(json_string_value(item));
         struct err failure;
         steps_print(s, "==> Wake test %zu of %zu: %s\n", i + 1, json_array_size(names), name);
-        if (follow_running_tests(s, err) < 0)
+        if (steps_follow_plans(s, may_be_running_test, NULL, err) < 0)
             return -(int)err->code;
         int rc = test_host_across_elections(&marked, name, err);
         json_array_append(json_put_array(result, rc > 0 ? "passed" : "failed"), item);

@@ -10,6 +10,7 @@
 #include "agent/ctl/common/progress_watch.h"
 #include "agent/ctl/common/saving.h"
 #include "agent/ctl/orders/host_order.h"
+#include "agent/ctl/power/steps.h"
 #include "agent/ctl/removal/fence_forget.h"
 #include "agent/ctl/setup/fleet.h"
 #include "agent/ctl/setup/issuer_choice.h"
@@ -228,37 +229,17 @@ static void show_steps(const struct removal *r)
 
 /* ---- the steps ---- */
 
-static void add_option(json_t *words, const char *option, const char *value)
+static struct steps make_steps(const struct removal *r)
 {
-    if (value != NULL)
-        json_array_append_new(words, json_sprintf("%s=%s", option, value));
+    struct steps s = {.cli = &r->cli, .sign = r->sign, .verbose = true};
+    s.sign.reason = "the host is being removed";
+    return s;
 }
 
-/* Runs another skein command with this command's connection and key. Returns its exit status. */
-static int run_command(const struct removal *r, int (*command)(int, char **), json_t *words)
+static int wake(const struct removal *r, struct err *err)
 {
-    const struct cli *cli = &r->cli;
-    add_option(words, "--reason", "the host is being removed");
-    add_option(words, "--key", r->sign.key);
-    add_option(words, "--cert", r->sign.certificate);
-    add_option(words, "--passphrase-file", r->sign.passphrase_file);
-    add_option(words, "--context", cli->context_option ? cli->context_name : NULL);
-    add_option(words, "--socket", cli->url == NULL ? cli->socket : NULL);
-    add_option(words, "--url", cli->fails_over ? NULL : cli->url);
-    add_option(words, "--tls-cert", cli->tls_certificate);
-    add_option(words, "--tls-key", cli->tls_key);
-    add_option(words, "--tls-ca", cli->tls_ca);
-    size_t n = json_array_size(words);
-    _cleanup_(freep) char **argv = xcalloc(n + 1, sizeof *argv);
-    for (size_t i = 0; i < n; i++)
-        argv[i] = (char *)(uintptr_t)json_string_value(json_array_get(words, i));
-    return command((int)n, argv);
-}
-
-static int wake(struct removal *r, struct err *err)
-{
-    _cleanup_json_ json_t *words = json_pack("[s, s, s, s]", "wake", r->host, "--yes", "--wait");
-    if (run_command(r, cmd_host_wake, words) != 0)
+    const struct steps s = make_steps(r);
+    if (!steps_run(&s, cmd_host_wake, json_pack("[s, s, s]", "wake", r->host, "--wait")))
         return err_set(
             err, ERR_UNAVAILABLE,
             "%s did not wake and was not removed; to remove it while it is off, use --force",
@@ -295,43 +276,30 @@ static int wait_until_empty(struct removal *r, struct err *err)
     return wait_run(&(struct wait_loop){.arg = r, .limit = REPORT_WAIT_MS}, look_for_vms, err);
 }
 
+/* mode is --wait or --dry-run. */
+static bool run_drain(const struct removal *r, const char *mode)
+{
+    const struct steps s = make_steps(r);
+    return steps_run(&s, cmd_drain,
+                     json_pack("[s, s, s, s*]", "drain", r->host, mode,
+                               r->abandon ? NULL : "--include-shut-off"));
+}
+
 /* Shows where the VMs would go, which disks are deleted, and which VMs cannot leave. */
 static void preview_drain(const struct removal *r)
 {
-    if (!r->alive || r->is_in_standby || r->active.len + r->shut_off.len == 0)
-        return;
-    _cleanup_json_ json_t *words = json_pack("[s, s, s]", "drain", r->host, "--dry-run");
-    if (!r->abandon)
-        json_array_append_new(words, json_string("--include-shut-off"));
-    run_command(r, cmd_drain, words); /* a failure is printed, and the drain itself decides */
+    if (r->alive && !r->is_in_standby && r->active.len + r->shut_off.len > 0)
+        run_drain(r, "--dry-run"); /* a failure is printed, and the drain itself decides */
 }
 
 static int drain(struct removal *r, struct err *err)
 {
-    _cleanup_json_ json_t *words = json_pack("[s, s, s, s]", "drain", r->host, "--yes", "--wait");
-    if (!r->abandon)
-        json_array_append_new(words, json_string("--include-shut-off"));
-    if (run_command(r, cmd_drain, words) != 0)
+    if (!run_drain(r, "--wait"))
         return err_set(err, ERR_CONFLICT,
                        "%s could not be drained and was not removed; fix the cause above and run "
                        "this command again, or end the drain with skein restore",
                        r->host);
     return wait_until_empty(r, err);
-}
-
-/* A cluster-wide issuer.from overrides the agent.conf files, which now name the new issuer. */
-static int unset_issuer_setting(const struct removal *r, struct err *err)
-{
-    _cleanup_json_ json_t *doc = NULL, *answer = NULL;
-    struct err ignored;
-    if (cli_call(&r->cli, "/v1/config", NULL, &doc, &ignored) < 0 ||
-        !json_path_equals(
-            json_find_object_by_string(json_object_get(doc, "settings"), "key", "issuer.from"),
-            "source", "cluster"))
-        return 0;
-    puts("removing the cluster setting issuer.from, so that the hosts use the new issuer");
-    json_t *command = json_pack("{s:s, s:{s:n}}", "type", "config-set", "values", "issuer.from");
-    return sign_command(&r->cli, &r->sign, command, "/v1/config", &answer, err);
 }
 
 static int hand_over_issuer(const struct removal *r, struct err *err)
@@ -345,7 +313,9 @@ static int hand_over_issuer(const struct removal *r, struct err *err)
     puts("handing over the issuer role");
     fflush(stdout);
     int rc = fleet_setup(&none, &options, err);
-    return rc < 0 ? rc : unset_issuer_setting(r, err);
+    /* A cluster-wide issuer.from overrides the agent.conf files, which now name the new issuer. */
+    const struct steps s = make_steps(r);
+    return rc < 0 ? rc : steps_unset(&s, "issuer.from", err);
 }
 
 static int order(const struct removal *r, const char *type, struct err *err)

@@ -207,11 +207,8 @@ static int show(const struct cli *cli, const struct month_args *a, const struct 
     struct err err = {0};
     if (gather(cli, a, month, &doc, &err) < 0)
         return cli_failed(&err);
-    if (cli->format == CLI_JSON) {
-        cli_print_json(doc);
+    if (cli_print_or_tidy(cli, &doc))
         return 0;
-    }
-    text_tidy_json(&doc);
     if (a->mail != NULL)
         return mail(month, doc, a->mail, &err) < 0 ? cli_failed(&err) : 0;
     if (cli->format == CLI_HTML)

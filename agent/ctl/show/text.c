@@ -19,6 +19,14 @@ bool text_is_move(const json_t *action)
     return strcmp(text_or(action, "type", "migrate"), "migrate") == 0;
 }
 
+json_t *plan_list_actions(const json_t *body)
+{
+    json_t *actions = json_array();
+    JSON_EACH (step, json_at(body, "steps"))
+        json_array_extend(actions, json_at(step, "actions"));
+    return actions;
+}
+
 const char *text_to(const json_t *action, const char *fallback)
 {
     static const char *const in_place[][2] = {{"shutdown", "(shutdown)"},

@@ -23,6 +23,7 @@ char *text_route(const char *from, const char *to);
 /* "web1  hv1 -> hv2", "standby hv4"; to be freed. width: of the VM's name, at least. */
 char *text_action(const json_t *action, int width);
 bool text_is_move(const json_t *action);
+json_t *plan_list_actions(const json_t *body); /* of all steps, as a new list */
 bool plan_has_ended(const char *state);
 /* A plan's state and the reason for it, which may begin with the state's word; to be freed. */
 char *text_state_of(const json_t *plan);

@@ -4,6 +4,7 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/policy/policy_prompt.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "agent/ctl/survey/survey_policy.h"
@@ -13,23 +14,9 @@
 #include "proto/base/failure_domain.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
-#include "tls/pki/file.h"
 
 #define ZONES_MAX 100
 #define HOSTS_SHOWN 20
-
-static int load_model(const struct cli *cli, const char *file, struct model **ret, struct err *err)
-{
-    _cleanup_(freep) char *text = NULL;
-    _cleanup_json_ json_t *snapshot = NULL;
-    size_t len = 0;
-    int rc;
-    if (file != NULL)
-        rc = file_read_text(file, SNAPSHOT_MAX, &text, &len, err);
-    else if ((rc = cli_call(cli, "/v1/snapshot", NULL, &snapshot, err)) == 0)
-        rc = canon_dump(snapshot, &text, &len, err);
-    return rc < 0 ? rc : model_parse(text, len, ret, err);
-}
 
 static int forecast_zones(const struct model *m, const json_t *zones, json_t *ret, struct err *err)
 {
@@ -178,7 +165,10 @@ CLI_COMMAND(
              "  skein cooling --snapshot fleet.json -o json\n"))
 {
     _cleanup_(model_freep) struct model *m = NULL;
-    if (load_model(cli, snapshot, &m, err) < 0)
+    _cleanup_(freep) char *text = NULL;
+    size_t len;
+    if (policy_read_snapshot(cli, snapshot, NULL, &text, &len, err) < 0 ||
+        model_parse(text, len, &m, err) < 0)
         return cli_failed(err);
     _cleanup_json_ json_t *zones =
         cli->n_operands == 0 ? advice_list_cooling_zones(m) : json_array();
@@ -190,11 +180,8 @@ CLI_COMMAND(
         return cli_failed(err);
     if (snapshot == NULL && add_window_rules(cli, m, json_object_get(doc, "zones"), err) < 0)
         return cli_failed(err);
-    if (cli->format == CLI_JSON) {
-        cli_print_json(doc);
+    if (cli_print_or_tidy(cli, &doc))
         return 0;
-    }
-    text_tidy_json(&doc);
     print_zones(json_at(doc, "zones"));
     print_hosts(json_at(doc, "hosts"));
     return 0;

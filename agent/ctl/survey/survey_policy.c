@@ -1,6 +1,7 @@
 #include "agent/ctl/survey/survey_policy.h"
 
 #include "agent/ctl/common/plan_args.h"
+#include "agent/survey/installed.h"
 #include "planner/core/constraints/lower.h"
 #include "planner/core/standby_bound.h"
 #include "planner/worker/plan/planning.h"
@@ -38,14 +39,11 @@ static int run_shipped(const char *name, const struct survey_input *in, json_t *
 int survey_make_drain_plan(const struct model *m, const struct plan_request *request, json_t **ret,
                            struct err *err)
 {
-    struct model only = *m;
+    _cleanup_(installed_draft_done) struct model only = installed_draft(m);
     _cleanup_json_ json_t *answer = NULL;
-    _cleanup_(freep) struct model_host *hosts =
-        xmemdup(m->hosts, (size_t)m->n_hosts * sizeof *hosts);
-    only.hosts = hosts;
     for (int h = 0; h < m->n_hosts; h++) /* drains that are under way are not part of it */
-        if (hosts[h].state == HOST_DRAINING || hosts[h].state == HOST_MAINTENANCE)
-            hosts[h].state = HOST_CORDONED;
+        if (only.hosts[h].state == HOST_DRAINING || only.hosts[h].state == HOST_MAINTENANCE)
+            only.hosts[h].state = HOST_CORDONED;
     if (planning_handle_with_builtin_policy(request, "maintenance_drain", &only, 0, &answer, err) <
         0)
         return -(int)err->code;

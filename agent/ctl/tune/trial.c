@@ -38,13 +38,6 @@ static void trip_done(struct trip *trip)
     json_decref(trip->doc);
 }
 
-static void say(const char *what, const char *text)
-{
-    _cleanup_(freep) char *tidy = xstrdup(text);
-    text_tidy(tidy);
-    fprintf(stderr, "  %s%s\n", what, tidy);
-}
-
 const char *tuning_over(const struct tuning *t)
 {
     return *t->interrupted            ? "the command was interrupted"
@@ -120,12 +113,12 @@ static void get_approval(struct trip *trip)
             trip->refusal = err;
     } else if (!trip->told) {
         trip->told = true;
-        say("waiting: ", text_or(trip->doc, "gate.message", "for an approval"));
-        say(trip->outward
-                ? "to approve the migration and the return migration, an approver runs: skein plan "
-                  "approve --rollback "
-                : "to approve the return migration, an approver runs: skein plan approve ",
-            trip->id);
+        text_print_line(stderr, "  waiting: %s",
+                        text_or(trip->doc, "gate.message", "for an approval"));
+        text_print_line(stderr, "  to approve the %sreturn migration, an approver runs: %s",
+                        trip->outward ? "migration and the " : "",
+                        trip->outward ? SHELL("skein plan approve --rollback %s", trip->id)
+                                      : SHELL("skein plan approve %s", trip->id));
     }
 }
 
@@ -146,7 +139,7 @@ static int ask(struct trip *trip, json_t *command, const char *path, struct err 
     if (rc < 0)
         return rc;
     const char *id = text_or(answer, "plan", "");
-    if (strlen(id) != PLAN_ID_SIZE - 1 || id[strspn(id, "0123456789abcdef")] != '\0')
+    if (!is_hex(id, PLAN_ID_SIZE - 1))
         return err_set(err, ERR_INTERNAL, "the agent's response has no plan ID");
     memcpy(trip->id, id, PLAN_ID_SIZE);
     return 0;
@@ -193,7 +186,7 @@ static void steer(struct trip *trip)
         get_approval(trip);
     } else if (!unwanted && !trip->told && text_at(trip->doc, "gate.message") != NULL) {
         trip->told = true; /* a freeze, a window */
-        say("waiting: ", text_at(trip->doc, "gate.message"));
+        text_print_line(stderr, "  waiting: %s", text_at(trip->doc, "gate.message"));
     }
 }
 
@@ -387,7 +380,7 @@ static int step_home(struct wait_loop *loop, struct err *err)
     w->plans += w->rc >= 0;
     w->expected = w->rc == 1 ? t->home : NULL;
     if (w->rc < 1 && w->failure.code != before)
-        say("not migrated back yet: ", w->failure.msg);
+        text_print_line(stderr, "  not migrated back yet: %s", w->failure.msg);
     loop->interval = w->rc < 1 && w->rc != -ERR_CANCELLED ? HOME_AGAIN_MS : WAIT_SHORT_INTERVAL_MS;
     return WAIT_PENDING;
 }

@@ -27,11 +27,10 @@ start_both_on_hv2() {
 }
 check "two VMs that fit only singly do not start" wait_until 20 is_refused_with "no VM starts, because vm4 cannot start on hv2" start_both_on_hv2
 
-LEADER=$(planner_now)
-check "each change is whole or absent" python3 -B "$(dirname "$0")/../lib/interrupt.py" "${SKEIN_BUILD:-$REPO/build}/bin/skein" \
-    "$PEOPLE/../hosts/$LEADER/agent.sock" "$PEOPLE/admin.key"
+check "each change is whole or absent" interrupt_each_step admin changes
 PLAN=$(skein plan list -o json | jq -r '.plans[0].id')
 check "one approval starts all VMs" skein plan approve --yes --wait=120 "$PLAN" $(as approver)
 for i in 1 2 3; do
     check "vm$((i + 2)) runs on hv$i" guest_on vm$((i + 2)) hv$i
 done
+check "a restore in several parts is whole or absent" interrupt_each_step admin restore

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # On simulated hosts: high availability while its tags, placement rules, approval rules and signer change.
 #
-# needs: simulated
+# needs: simulated python3
 # duration: 75
 # covers: agent/core/inventory/ agent/core/needs/recover_plan agent/core/needs/store agent/core/driving/start_check agent/ctl/certificates/handover agent/ctl/certificates/roster_preview agent/ctl/config/live agent/ctl/orders/cmd_ha
 # shellcheck disable=SC2046
@@ -63,6 +63,7 @@ check "and freezes the cluster" ada freeze --yes --for 1h --keep-ha
 skein config export >"$SIM_FOLDER/before.yaml"
 check "her certificate is not revoked" prints "high availability would stop" fails skein cert revoke --directory "$identity" --person ada
 check "a script must decide about her policies" prints "with --take-over" fails remove_ada
+check "a handover is whole or absent" interrupt_each_step admin handover ada "$identity"
 check "another admin takes everything over" remove_ada --take-over
 check "she has signed nothing that is in force" wait_until 10 has_signed_nothing ada
 check "the hold is the other admin's" eval 'skein api GET /v1/holds | jq -e "[.holds[] | .vm, .person] == [\"web1\", \"admin\"]"'

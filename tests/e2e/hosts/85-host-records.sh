@@ -3,7 +3,7 @@
 # voters. Hosts in standby can be removed, and a voter recovers from a damaged Raft file by the printed remedy.
 # The wake tests survive an election, and the cluster names a full state directory.
 #
-# needs: simulated root
+# needs: simulated root python3
 # duration: 180
 # covers: agent/core/state/hosts.c agent/core/leader/host_records.c agent/io/daemon/cluster/agent_hosts.c
 # shellcheck disable=SC2046 # `as` prints several words on purpose
@@ -38,6 +38,10 @@ check "the wake tests pass, although the leader dies" enable_across_election
 check "the policy is switched off" skein policy off --yes night_consolidation $(as admin)
 check "standby is requested" on_each standby
 check "and recorded" wait_until 60 phases "standby standby standby"
+check "all hosts are woken, or none" interrupt_each_step admin wake
+check "and they return" wait_until 60 phases "on on on"
+check "to enter standby again" on_each standby
+check "which is recorded too" wait_until 60 phases "standby standby standby"
 check "with no migration in progress" eval 'skein host list -o json | jq -e "all(.hosts[]; .in_flight == 0)"'
 check "uninstalling is refused" is_refused_with "stay off without the voters: hv2, hv4, hv6" skein setup --undo --dry-run
 check "unless it is forced" omits "are in standby" eval 'skein setup --undo --dry-run --force 2>&1 || true'

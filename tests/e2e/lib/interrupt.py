@@ -1,19 +1,24 @@
 """Kills a skein command after each of its requests in turn, and checks that its change is whole or absent.
 
-usage: interrupt.py SKEIN SOCKET KEY
-The cluster has the hosts hv1 to hv3, the running VMs vm0 to vm2, and the shut-off VMs vm3 to vm5.
+usage: interrupt.py SKEIN SOCKET KEY changes      The cluster has hv1 to hv3, and vm0 to vm5. Three VMs run.
+       interrupt.py SKEIN SOCKET KEY restore      The same cluster, after the changes.
+       interrupt.py SKEIN SOCKET KEY wake         Several hosts are in standby, and the key may approve its own plans.
+       interrupt.py SKEIN SOCKET KEY drain HOST   The host has two shut-off VMs.
+       interrupt.py SKEIN SOCKET KEY handover USER DIRECTORY
 """
 import http.client
 import json
 import os
+import random
 import re
 import socket
 import subprocess
 import sys
 import tempfile
+import time
 from typing import Any, Callable, NamedTuple
 
-SKEIN, SOCKET, KEY = sys.argv[1:]
+SKEIN, SOCKET, KEY, SUBJECT, *OPERANDS = sys.argv[1:]
 RUNNING = ["vm0", "vm1", "vm2"]
 MANY_KEYS = [f"key{i}" for i in range(40)]  # on all running VMs, more than one command holds
 NEW_UUID = "00000000-0000-4000-8000-000000000099"
@@ -31,6 +36,8 @@ ha: {enabled: yes, tags: [tier=gold]}
 class Change(NamedTuple):
     words: list[str]
     parts: Callable[[], list[bool]]  # which parts of the change the cluster has
+    signatures: int = 1  # at most
+    plans: bool = False  # the leader makes the plans a moment after the voters have stored the requests
 
 
 def forward(method: str, path: str, body: bytes = b"") -> tuple[int, bytes]:
@@ -88,6 +95,16 @@ def run(words: list[str], last: int) -> tuple[bool, int]:
             return True, signatures
 
 
+def run_whole(*words: str) -> None:
+    assert run(list(words), sys.maxsize)[0]
+
+
+def wait_for(condition: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + 20
+    while not condition() and time.monotonic() < deadline:
+        time.sleep(0.1)
+
+
 def interrupt(change: Change) -> None:
     """Once the change is whole, the remaining requests only read."""
     assert not any(change.parts()), change.words
@@ -95,7 +112,9 @@ def interrupt(change: Change) -> None:
     while not any(parts := change.parts()):
         last += 1
         has_ended, signatures = run(change.words, last)
-        assert signatures <= 1, f"{change.words} needs several signatures"
+        assert signatures <= change.signatures, f"{change.words} needs {signatures} signatures"
+        if change.plans and signatures > 0:
+            wait_for(lambda: all(change.parts()))
         assert not has_ended or any(change.parts()), f"{change.words} has no effect"
     assert all(parts), f"after request {last}, {change.words} is applied in part: {parts}"
     print(f"whole after request {last}: {' '.join(change.words[:2])}")
@@ -154,7 +173,7 @@ def interrupt_new_vm() -> None:
     with tempfile.NamedTemporaryFile("w", suffix=".xml") as file:
         file.write(NEW_VM)
         file.flush()
-        interrupt(Change(["vm", "start", "--xml", file.name, "--tag", "role=web"], requested))
+        interrupt(Change(["vm", "start", "--xml", file.name, "--tag", "role=web"], requested, plans=True))
 
 
 def interrupt_start() -> None:
@@ -171,18 +190,89 @@ def interrupt_start() -> None:
     interrupt(Change(["api", "POST", "/v1/migrations", command], planned))
 
 
-for each in [
-    Change(["vm", "hold", "--for", "1h", *RUNNING], held),
-    Change(["vm", "release", *RUNNING], lambda: [not part for part in held()]),
-    Change(["vm", "tag", *RUNNING, "role=db", "env=prod"], tagged),
-    Change(["vm", "tag", *RUNNING, *(f"{key}=1" for key in MANY_KEYS)], has_many_tags),
-    Change(["host", "cordon", "hv2", "hv3"], lambda: hosts_are("cordoned")),
-    Change(["host", "uncordon", "hv2", "hv3"], lambda: hosts_are("up")),
-    Change(["config", "set", "limits.total", "7", "notices.console", "https://skein.example.org"], configured),
-    Change(["policy", "auto", "--yes", "--param", "limit=70", "thermal_relief"], lambda: policy_is("auto", 70)),
-    Change(["policy", "manual", "--yes", "--param", "limit=75", "thermal_relief"], lambda: policy_is("manual", 75)),
-]:
-    interrupt(each)
-interrupt_apply()
-interrupt_new_vm()
-interrupt_start()
+def list_requested_plans() -> list[Any]:
+    return [plan for plan in get("/v1/plans")["plans"] if plan["class"] == "user"]
+
+
+def cancel_waiting_plans() -> None:
+    for plan in list_requested_plans():
+        if plan["state"] == "PENDING_APPROVAL":
+            run_whole("plan", "cancel", "--yes", plan["id"])
+
+
+def interrupt_restore() -> None:
+    """Random values do not shrink, so the backup is sent in several parts."""
+    def restored() -> list[bool]:
+        values = {setting["key"]: setting["value"] for setting in get("/v1/config")["settings"]}
+        return [values.get("limits.total") == "9", any(tag["key"] == "tier" for tag in get("/v1/tags")["tags"])]
+
+    for vm in ("vm1", "vm2", "vm3", "vm4"):
+        run_whole("vm", "tag", vm, *(f"noise{i}={random.randbytes(125).hex()}" for i in range(200)))
+    with tempfile.TemporaryDirectory() as directory:
+        run_whole("cluster", "backup", f"{directory}/backup")
+        run_whole("config", "set", "limits.total", "8")
+        run_whole("vm", "tag", "vm0", "--remove", "tier")
+        n_parts = os.path.getsize(f"{directory}/backup") // (96 << 10) + 1
+        assert n_parts > 1
+        interrupt(Change(["cluster", "restore", "--yes", "--replace", f"{directory}/backup"], restored, n_parts))
+
+
+def interrupt_wake() -> None:
+    """The requests are one signature, and the approvals another."""
+    n_hosts = sum(host["state"] == "standby" for host in get("/v1/hosts")["hosts"])
+    n_before = len(list_requested_plans())
+    assert n_hosts > 1
+
+    def list_new_plans() -> list[Any]:
+        plans = list_requested_plans()
+        return plans[:len(plans) - n_before]
+
+    words = ["host", "wake", "--all", "--yes", "--wait"]
+    interrupt(Change(words, lambda: [len(list_new_plans()) > i for i in range(n_hosts)], plans=True))
+
+    def approved() -> list[bool]:
+        n_approved = sum(plan["state"] in ("APPROVED", "ONGOING", "SUCCEEDED") for plan in list_new_plans())
+        return [n_approved > i for i in range(n_hosts)]
+
+    interrupt(Change(words, approved, signatures=2))
+    cancel_waiting_plans()
+
+
+def interrupt_drain(host: str) -> None:
+    def ordered() -> list[bool]:
+        drains = any(one["host"] == host and one["state"] == "draining" for one in get("/v1/maintenance")["hosts"])
+        return [drains, *(len(list_requested_plans()) > i for i in range(2))]
+
+    interrupt(Change(["drain", "--include-shut-off", host], ordered, plans=True))
+    cancel_waiting_plans()
+    run_whole("restore", "--no-return", host)
+
+
+def interrupt_handover(user: str, directory: str) -> None:
+    """The other signature requests the backup that has the secrets."""
+    def taken_over() -> list[bool]:
+        routes = ("ha", "orders", "config", "tags", "holds", "freezes")
+        return [f'"person": "{user}"' not in json.dumps(get(f"/v1/{route}")) for route in routes]
+
+    interrupt(Change(["user", "remove", "--directory", directory, "--take-over", user], taken_over, signatures=2))
+
+
+def interrupt_changes() -> None:
+    for each in [
+        Change(["vm", "hold", "--for", "1h", *RUNNING], held),
+        Change(["vm", "release", *RUNNING], lambda: [not part for part in held()]),
+        Change(["vm", "tag", *RUNNING, "role=db", "env=prod"], tagged),
+        Change(["vm", "tag", *RUNNING, *(f"{key}=1" for key in MANY_KEYS)], has_many_tags),
+        Change(["host", "cordon", "hv2", "hv3"], lambda: hosts_are("cordoned")),
+        Change(["host", "uncordon", "hv2", "hv3"], lambda: hosts_are("up")),
+        Change(["config", "set", "limits.total", "7", "notices.console", "https://skein.example.org"], configured),
+        Change(["policy", "auto", "--yes", "--param", "limit=70", "thermal_relief"], lambda: policy_is("auto", 70)),
+        Change(["policy", "manual", "--yes", "--param", "limit=75", "thermal_relief"], lambda: policy_is("manual", 75)),
+    ]:
+        interrupt(each)
+    interrupt_apply()
+    interrupt_new_vm()
+    interrupt_start()
+
+
+globals()[f"interrupt_{SUBJECT}"](*OPERANDS)

@@ -64,6 +64,11 @@ skein() { # through a proxy, when the exchanges are judged
 as() { printf -- '--key %s/%s.key --cert %s/%s.pem' "$PEOPLE" "$1" "$PEOPLE" "$1"; }
 
 planner_now() { skein status -o json | jq -r '.planner.host // empty'; }
+# interrupt_each_step USER SUBJECT...: see interrupt.py
+interrupt_each_step() {
+    as_user python3 -B "$REPO/tests/e2e/lib/interrupt.py" "${SKEIN_BUILD:-$REPO/build}/bin/skein" \
+        "$PEOPLE/../hosts/$(planner_now)/agent.sock" "$PEOPLE/$1.key" "${@:2}"
+}
 planner_known() { [ -n "$(planner_now)" ]; }
 planner_other_than() {
     local now

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Drain and maintenance list the shut-off VMs that stay on a host, and a drain can take them along.
 #
-# needs: simulated
+# needs: simulated python3
 # duration: 15
 # shellcheck disable=SC2046
 set -eu
@@ -45,6 +45,7 @@ check "the host is restored" skein restore --no-return hv1 $(as operator)
 check "maintenance lists them in JSON" lists_both .shut_off host maintenance hv1 $(as operator)
 
 check "a rule keeps one of them off the emptiest host" skein rule add --type not-on --vms old --hosts hv3 not-there $(as operator)
+check "a drain and their migrations are whole or absent" interrupt_each_step operator drain hv1
 check "a drain takes them along" retire
 check "to the host with the most free memory" wait_until 10 defined_on yearend hv3
 check "or where the rules allow" wait_until 10 defined_on old hv2

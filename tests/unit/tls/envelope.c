@@ -297,12 +297,14 @@ static void each_part_of_a_batch_verifies_alone(void **state)
 {
     const struct court *c = *state;
     const uint8_t nonces[9 * ENVELOPE_NONCE_SIZE] = {0};
+    msec lifetimes[9];
     _cleanup_json_ json_t *commands = json_array();
     struct err err = {0};
     for (int count = 1; count <= 9; count++) {
         _cleanup_(freep) char *text = NULL;
         json_array_append_new(commands, json_pack("{s:s, s:i}", "type", "x", "n", count));
-        assert_ok(envelope_sign_batch(commands, c->alice, &c->world.cluster, NOW, 60000, nonces,
+        lifetimes[count - 1] = (msec)count * 60000;
+        assert_ok(envelope_sign_batch(commands, c->alice, &c->world.cluster, NOW, lifetimes, nonces,
                                       &text, &err),
                   &err);
         _cleanup_json_ json_t *parts = json_loads(text, 0, NULL);
@@ -313,6 +315,7 @@ static void each_part_of_a_batch_verifies_alone(void **state)
             assert_ok(verify_at(c, one, NOW, &e, &err), &err);
             assert_string_equal(e.person, "alice");
             assert_true(json_equal(e.command, json_array_get(commands, i)));
+            assert_int_equal(e.expires_at, NOW + lifetimes[i]);
         }
     }
 }
@@ -331,13 +334,14 @@ static void an_altered_part_of_a_batch_is_refused(void **state)
 
     const struct court *c = *state;
     const uint8_t nonces[3 * ENVELOPE_NONCE_SIZE] = {0};
+    const msec lifetimes[] = {60000, 60000, 60000};
     _cleanup_json_ json_t *commands =
         json_pack("[{s:s}, {s:s}, {s:s}]", "type", "a", "type", "b", "type", "c");
     _cleanup_(freep) char *text = NULL;
     struct err err = {0};
-    assert_ok(
-        envelope_sign_batch(commands, c->alice, &c->world.cluster, NOW, 60000, nonces, &text, &err),
-        &err);
+    assert_ok(envelope_sign_batch(commands, c->alice, &c->world.cluster, NOW, lifetimes, nonces,
+                                  &text, &err),
+              &err);
     for (size_t i = 0; i < ARRAY_SIZE(changes); i++) {
         _cleanup_json_ json_t *parts = json_loads(text, 0, NULL);
         json_t *part = json_array_get(parts, 0);

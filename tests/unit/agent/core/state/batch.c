@@ -90,6 +90,23 @@ static void the_trial_knows_high_availability(void **unused _unused_)
     assert_ok(try_parts(&f, sign_all(&f, json_incref(commands))), &f.err);
 }
 
+static void a_missing_plan_refuses_orders_and_requests_too(void **unused _unused_)
+{
+    WITH_STATE;
+    test_set_cluster_version(f.st, CLUSTER_VERSION_0_8);
+    _cleanup_json_ json_t *commands =
+        json_pack("[{s:s, s:i}, o, {s:s, s:s}]", "type", "freeze", "seconds", 60,
+                  order("drain", "hv1"), "type", "wake", "host", "hv2");
+    assert_ok(try_parts(&f, sign_all(&f, json_incref(commands))), &f.err);
+    json_array_append_new(
+        commands, json_pack("{s:s, s:s, s:s}", "type", "approve", "plan", "0123456789ab", "digest",
+                            "0123456789ab0123456789ab0123456789ab0123456789ab0123456789ab0123"));
+    assert_err(try_parts(&f, sign_all(&f, json_incref(commands))), &f.err, ERR_NOT_FOUND,
+               "command 4 of 4");
+    assert_null(admin_freeze(state_admin(f.st), f.now));
+    assert_false(admin_drains(state_admin(f.st), "hv1"));
+}
+
 static void only_a_whole_batch_is_accepted(void **unused _unused_)
 {
     WITH_STATE;
@@ -126,6 +143,7 @@ int main(void)
         cmocka_unit_test(a_refusal_of_any_command_changes_nothing),
         cmocka_unit_test(each_command_sees_the_earlier_ones),
         cmocka_unit_test(the_trial_knows_high_availability),
+        cmocka_unit_test(a_missing_plan_refuses_orders_and_requests_too),
         cmocka_unit_test(only_a_whole_batch_is_accepted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
