@@ -52,7 +52,6 @@ static const char help[] =
     "exit status: 0 success, 1 failure (the cause is printed), 2 usage error\n";
 
 static struct hostd hostd = {.config_path = "/etc/skein/agent.conf"};
-static volatile sig_atomic_t agent_session;
 
 /* Creates the listening socket, to which only the agent's user may connect, not its group. */
 static int listen_for(const struct passwd *user, struct err *err)
@@ -114,14 +113,6 @@ static void accept_call(int listener)
     if (pthread_create(&thread, &attr, serve_connection, (void *)(intptr_t)fd) != 0)
         close(fd);
     pthread_attr_destroy(&attr);
-}
-
-/* Lets serve() return, so that SIGTERM cuts off no upload. */
-static void end_session(int number _unused_)
-{
-    int saved = errno;
-    shutdown(agent_session, SHUT_RD);
-    errno = saved;
 }
 
 /* Serves requests until the agent exits. Periodic cleanup runs only when a request arrives. */
@@ -202,13 +193,7 @@ static int run(bool prepares, struct err *err)
     int session = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
     if (begin_session(session, err) < 0)
         return -(int)err->code;
-    agent_session = session;
-    sigaction(SIGTERM, &(struct sigaction){.sa_handler = end_session, .sa_flags = SA_RESTART},
-              NULL);
     serve(listener, session);
-    close(listener);
-    if (hostd.guard.hv->ops->end_uploads != NULL)
-        hostd.guard.hv->ops->end_uploads(hostd.guard.hv);
     _exit(0); /* exit() would run library destructors while other threads still use them */
 }
 

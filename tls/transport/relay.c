@@ -10,14 +10,19 @@
 #include <sys/un.h>
 
 #include "proto/base/fd.h"
+#include "proto/base/process.h"
 #include "tls/pki/handles.h"
 
 #define TIMEOUT_SECONDS 10 /* of the handshake, of libvirt's connect(), and between two checks */
 #define BUFFER_BYTES ((size_t)256 << 10) /* the largest message of a libvirt stream */
 #define ACCEPTED '\1' /* libvirtd sends this byte after it has checked the client's certificate */
+/* Waits for the end of its input. systemd sends SIGTERM to all processes of a service that ends. */
+#define HOLDER_SCRIPT "trap '' TERM; read -r line; exec sleep 2"
 
 struct relay {
     int remote, listener, local;
+    pid_t holder; /* 0: not started */
+    int holder_input;
     gnutls_certificate_credentials_t credentials;
     gnutls_session_t session;
     size_t unsent; /* bytes of the client's current message */
@@ -32,6 +37,9 @@ static void relay_free(struct relay *r)
     closep(&r->remote);
     closep(&r->listener);
     closep(&r->local);
+    closep(&r->holder_input);
+    if (r->holder != 0)
+        process_wait(r->holder);
     free(r);
 }
 
@@ -92,6 +100,30 @@ static int shake_hands(struct relay *r, const char *host, struct err *err)
     if (answer != ACCEPTED)
         return err_set(err, ERR_TLS, "libvirt on %s has not accepted this host's certificate",
                        host);
+    return 0;
+}
+
+/* The connection ends when the holder exits. It is then reset, because an orderly end would follow
+ * directly behind the data that a broken link has delayed. */
+static int start_holder(struct relay *r, struct err *err)
+{
+    int input[2];
+    if (pipe2(input, O_CLOEXEC) < 0)
+        return err_set(err, ERR_IO, "cannot create a pipe: %m");
+    r->holder_input = input[1];
+    const int files[] = {input[0], PROCESS_NULL, PROCESS_NULL, r->remote};
+    const struct process_conf conf = {
+        .argv = (const char *const[]){"/bin/sh", "-c", HOLDER_SCRIPT, NULL},
+        .files = files,
+        .n_files = ARRAY_SIZE(files),
+        .close_others = true,
+        .group = PROCESS_NEW_SESSION};
+    int error = process_spawn(&conf, &r->holder);
+    close(input[0]);
+    if (error != 0)
+        return err_set(err, ERR_IO, "cannot run /bin/sh: %s", strerror(error));
+    setsockopt(r->remote, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1},
+               sizeof(struct linger));
     return 0;
 }
 
@@ -198,14 +230,15 @@ int relay_start(int fd, const char *host, const char *pki, char **ret_socket, st
 {
     _cleanup_(relay_freep) struct relay *r = xmalloc(sizeof *r);
     _cleanup_(freep) char *name = NULL;
-    *r = (struct relay){.remote = fd, .listener = -1, .local = -1};
+    *r = (struct relay){.remote = fd, .listener = -1, .local = -1, .holder_input = -1};
     fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) & ~O_NONBLOCK);
     set_timeouts(fd);
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     int rc = load_credentials(r, pki);
     if (rc < 0)
         return tls_error(err, rc, "cannot load libvirt's client certificate from %s", pki);
-    if (shake_hands(r, host, err) < 0 || listen_locally(r, &name, err) < 0)
+    if (shake_hands(r, host, err) < 0 || listen_locally(r, &name, err) < 0 ||
+        start_holder(r, err) < 0)
         return -(int)err->code;
     pthread_t thread;
     if (pthread_create(&thread, NULL, run, r) != 0)

@@ -58,8 +58,6 @@ struct hypervisor_ops {
     void (*watch)(struct hypervisor *hv, hypervisor_changed changed, void *arg);
     /* Switches to new connections after a call has hung. Never blocks. May be NULL. */
     void (*reset)(struct hypervisor *hv);
-    /* Ends the uploads to other hosts before the process exits, within seconds. May be NULL. */
-    void (*end_uploads)(struct hypervisor *hv);
     /* summary (observed_at, cores, used, memory, pressure, temperature, vms, hypervisor_ok),
      * capability (what the hypervisor and the hardware have) and vms, sorted by UUID. What only the
      * configuration or the mesh knows (host, incarnation, tags, addresses, state...) is absent.

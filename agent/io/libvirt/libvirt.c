@@ -6,7 +6,6 @@
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/host/storage/copy_proof.h"
 #include "agent/io/host/storage/file_records.h"
-#include "agent/io/libvirt/host/file_copy.h"
 #include "agent/io/libvirt/migration/handover.h"
 #include "agent/io/libvirt/storage/disks_proof.h"
 #include "agent/io/libvirt/vm/definition.h"
@@ -586,7 +585,6 @@ const struct hypervisor_ops hypervisor_libvirt_ops = {
     .close = lv_close,
     .watch = lv_watch,
     .reset = lv_reset,
-    .end_uploads = file_copy_end_uploads,
     .observe = libvirt_observe,
     .look = libvirt_look,
     .look_remote = libvirt_look_remote,

@@ -164,7 +164,10 @@ char *libvirt_peer_uri(const struct libvirt *lv, const char *host); /* the calle
 /* Of equal keys only one is open at a time: a libvirtd that hangs there holds one thread here. */
 int libvirt_peer_begin(struct libvirt *lv, const char *host, const char *key,
                        enum libvirt_peer_use use, struct libvirt_peer *ret, struct err *err);
-/* Like ASK, for the files of a move. It connects to the destination's migration address. */
+/* Like ASK, for uploads and downloads, which must not end abruptly (tls/transport/relay.h). */
+int libvirt_peer_begin_for_streams(struct libvirt *lv, const char *host, const char *key,
+                                   struct libvirt_peer *ret, struct err *err);
+/* The same for the disks of a move. It connects to the destination's migration address. */
 int libvirt_peer_begin_for_files(struct libvirt *lv, const struct hv_move *move, const char *key,
                                  struct libvirt_peer *ret, struct err *err);
 /* Returns an error if that connection would have to bypass the migration network. */

@@ -73,6 +73,20 @@ int libvirt_check_reachable(const struct libvirt *lv, const char *host, struct e
     return MIN(fd, 0);
 }
 
+/* `fd` is connected to libvirt on that host, and is taken. */
+static int open_through_relay(int fd, const char *host, virConnectPtr *ret, struct err *err)
+{
+    _cleanup_(freep) char *socket_name = NULL;
+    if (relay_start(fd, host, LIBVIRT_PKI_DIRECTORY, &socket_name, err) < 0)
+        return err_wrap(err, "connecting to libvirt on %s", host);
+    _cleanup_(freep) char *uri = xasprintf("qemu+unix:///system?socket=%s", socket_name);
+    *ret = virConnectOpen(uri);
+    if (*ret == NULL)
+        return libvirt_error(err, "connecting to libvirt on %s", host);
+    virConnectSetKeepAlive(*ret, KEEPALIVE_SECONDS, KEEPALIVE_COUNT);
+    return 0;
+}
+
 /* ---- reuse ---- */
 
 /* A connection that callers may use in turn. The entry holds one reference to it. */
@@ -204,35 +218,44 @@ int libvirt_peer_check_for_files(const struct libvirt *lv, const struct hv_move 
     return MIN(fd, 0);
 }
 
-int libvirt_peer_begin_for_files(struct libvirt *lv, const struct hv_move *move, const char *key,
-                                 struct libvirt_peer *ret, struct err *err)
+/* Takes `fd`, which is a connected socket or a negative code. */
+static int begin_relayed(struct libvirt *lv, int fd, const char *host, const char *key,
+                         struct libvirt_peer *ret, struct err *err)
 {
-    if (!sends_files_to_migration_address(lv, move))
-        return libvirt_peer_begin(lv, move->to, key, LIBVIRT_PEER_ASK, ret, err);
-    struct err refusal;
-    int fd = connect_to_tls_port(move->migration_address, &refusal);
-    if (fd < 0) { /* a firewall may open only QEMU's ports on that network */
-        log_warn("VM %s: its files go to the host name %s instead of the migration network: %s",
-                 move->vm, move->to, refusal.msg);
-        return libvirt_peer_begin(lv, move->to, key, LIBVIRT_PEER_ASK, ret, err);
-    }
     _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
-    _cleanup_(freep) char *socket_name = NULL;
-    if (peer_reserve(lv, move->to, key, &peer.slot, err) < 0) {
-        close(fd);
+    if (fd < 0 || peer_reserve(lv, host, key, &peer.slot, err) < 0) {
+        closep(&fd);
         return -(int)err->code;
     }
     peer.lv = lv;
-    if (relay_start(fd, move->to, LIBVIRT_PKI_DIRECTORY, &socket_name, err) < 0)
-        return err_wrap(err, "connecting to libvirt at %s", move->migration_address);
-    _cleanup_(freep) char *uri = xasprintf("qemu+unix:///system?socket=%s", socket_name);
-    peer.conn = virConnectOpen(uri);
-    if (peer.conn == NULL)
-        return libvirt_error(err, "connecting to libvirt at %s", move->migration_address);
-    virConnectSetKeepAlive(peer.conn, KEEPALIVE_SECONDS, KEEPALIVE_COUNT);
+    if (open_through_relay(fd, host, &peer.conn, err) < 0)
+        return -(int)err->code;
     *ret = peer;
     peer.lv = NULL;
     return 0;
+}
+
+int libvirt_peer_begin_for_streams(struct libvirt *lv, const char *host, const char *key,
+                                   struct libvirt_peer *ret, struct err *err)
+{
+    if (strcmp(lv->peer_uri, LIBVIRT_PEER_URI) != 0) /* the relay knows only the default */
+        return libvirt_peer_begin(lv, host, key, LIBVIRT_PEER_ASK, ret, err);
+    return begin_relayed(lv, connect_to_tls_port(host, err), host, key, ret, err);
+}
+
+int libvirt_peer_begin_for_files(struct libvirt *lv, const struct hv_move *move, const char *key,
+                                 struct libvirt_peer *ret, struct err *err)
+{
+    if (sends_files_to_migration_address(lv, move)) {
+        struct err refusal;
+        int fd = connect_to_tls_port(move->migration_address, &refusal);
+        if (fd >= 0)
+            return begin_relayed(lv, fd, move->to, key, ret, err);
+        /* A firewall may open only QEMU's ports on that network. */
+        log_warn("VM %s: its files go to the host name %s instead of the migration network: %s",
+                 move->vm, move->to, refusal.msg);
+    }
+    return libvirt_peer_begin_for_streams(lv, move->to, key, ret, err);
 }
 
 void libvirt_peer_end(struct libvirt_peer *peer)

@@ -3,6 +3,7 @@
 #include "tls/transport/relay.h"
 
 #include <pthread.h>
+#include <signal.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <sys/wait.h>
@@ -141,6 +142,30 @@ static void each_message_has_its_own_record(void **state _unused_)
     assert_int_equal(s.n_records, 2);
 }
 
+static void the_connection_outlives_a_killed_process(void **state _unused_)
+{
+    struct server s;
+    int ends[2], status;
+    server_init(&s);
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends), 0);
+    pid_t child = fork();
+    if (child == 0) {
+        char *name = NULL;
+        if (relay_start(ends[1], "hv2", s.world.directory, &name, &(struct err){0}) == 0 &&
+            echoes(name))
+            raise(SIGKILL);
+        _exit(1);
+    }
+    close(ends[1]);
+    s.fd = ends[0];
+    msec began = clock_mono();
+    assert_int_equal(pthread_create(&s.thread, NULL, serve, &s), 0);
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_true(WIFSIGNALED(status));
+    server_done(&s);
+    assert_true(clock_mono() - began >= 2000);
+}
+
 static void another_host_is_refused(void **state _unused_)
 {
     struct server s;
@@ -177,6 +202,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_this_process_reaches_the_server),
         cmocka_unit_test(each_message_has_its_own_record),
+        cmocka_unit_test(the_connection_outlives_a_killed_process),
         cmocka_unit_test(another_host_is_refused),
         cmocka_unit_test(a_revoked_server_is_refused),
         cmocka_unit_test(a_refusal_by_the_server_is_an_error),

@@ -13,7 +13,6 @@
 
 #define HOLE_RECEIVED (-3)          /* from virStreamRecvFlags() */
 #define BURST_NS INT64_C(100000000) /* a limited copy may catch up on this much idle time */
-#define END_UPLOADS_MS 3000 /* also lets the destination write what a stuck upload has sent */
 
 /* libvirt refreshes the pool after each upload, which opens every volume of a volume group and
  * fails if one is being removed. An upload to a logical volume therefore spans several windows, all
@@ -86,28 +85,6 @@ static void set_copying(const struct file_copy *c, bool is_copying)
     pthread_mutex_unlock(&c->lv->lock);
 }
 
-/* Returns true if a migration is copying files, or has not ended since. Requires the lock. */
-static bool cancel_uploads(struct libvirt *lv)
-{
-    bool found = false;
-    for (struct libvirt_move *m = lv->moves; m != NULL; m = m->next) {
-        m->cancelled = m->cancelled || m->files.is_copying || m->files.is_comparing;
-        found = found || m->cancelled;
-    }
-    return found;
-}
-
-void file_copy_end_uploads(struct hypervisor *hv)
-{
-    struct libvirt *lv = (struct libvirt *)hv;
-    msec end = clock_mono() + END_UPLOADS_MS;
-    const struct timespec until = {.tv_sec = end / 1000, .tv_nsec = end % 1000 * 1000000};
-    pthread_mutex_lock(&lv->lock);
-    while (cancel_uploads(lv) && pthread_cond_timedwait(&lv->cond, &lv->lock, &until) == 0)
-        ;
-    pthread_mutex_unlock(&lv->lock);
-}
-
 bool file_copy_get_progress(struct libvirt *lv, const char *uuid, struct hv_progress *ret)
 {
     pthread_mutex_lock(&lv->lock);
@@ -177,9 +154,9 @@ struct original {
     const char *path;
     uint64_t size;
     bool is_sparse;
-    int fd;             /* of a file; -1 for a logical volume */
-    struct stat opened; /* of a file */
-    virConnectPtr here; /* reads a logical volume; NULL for a file */
+    bool is_volume; /* a logical volume, whose size the caller has set */
+    int fd;
+    struct stat opened;
     struct file_window window;
 };
 
@@ -195,6 +172,8 @@ static int original_open(struct original *o, struct err *err)
     o->fd = open(o->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (o->fd < 0 || fstat(o->fd, &o->opened) < 0)
         return err_set(err, ERR_IO, "cannot read %s: %s", o->path, strerror(errno));
+    if (o->is_volume)
+        return 0;
     if (!S_ISREG(o->opened.st_mode))
         return err_set(err, ERR_INCOMPATIBLE, "%s is not a regular file", o->path);
     o->size = (uint64_t)o->opened.st_size;
@@ -214,36 +193,18 @@ uint64_t file_copy_measure(const char *path)
     return original_open(&o, &(struct err){0}) == 0 ? data_bytes(&o) : 0;
 }
 
-static int read_volume(struct original *o, struct err *err)
+static bool was_modified(const struct original *o)
 {
-    _cleanup_(stream_abort) virStreamPtr stream = NULL;
-    size_t length = (size_t)MIN(o->size - o->window.offset, (uint64_t)FILE_WINDOW_BYTES);
-    char *data = file_window_add_data(&o->window, length);
-    const struct host_file_range range = {o->window.offset, length, false};
-    if (host_file_open_for_reading(o->here, o->path, range, &stream, err) < 0)
-        return -(int)err->code;
-    for (size_t done = 0; done < length;) {
-        int n = virStreamRecv(stream, data + done, MIN(length - done, FILE_COPY_CHUNK_BYTES));
-        if (n < 0)
-            return libvirt_error(err, "cannot read %s", o->path);
-        if (n == 0)
-            return err_set(err, ERR_IO, "the logical volume %s has shrunk", o->path);
-        done += (size_t)n;
-    }
-    return stream_finish(&stream, o->path, err);
+    struct stat now;
+    return fstat(o->fd, &now) < 0 ||
+           memcmp(&now.st_mtim, &o->opened.st_mtim, sizeof now.st_mtim) != 0;
 }
 
 /* Returns 1 if it has read another window, and 0 at the end. */
 static int read_next_window(struct original *o, struct err *err)
 {
-    struct stat now;
     file_window_advance(&o->window);
-    if (o->here != NULL && o->window.offset == o->size)
-        return 0;
-    if (o->here != NULL)
-        return read_volume(o, err) < 0 ? -(int)err->code : 1;
-    if (fstat(o->fd, &now) < 0 || now.st_mtim.tv_sec != o->opened.st_mtim.tv_sec ||
-        now.st_mtim.tv_nsec != o->opened.st_mtim.tv_nsec)
+    if (!o->is_volume && was_modified(o))
         return err_set(err, ERR_CONFLICT, "%s was modified while it was being copied", o->path);
     if (file_window_read(&o->window, o->fd, o->size, o->is_sparse, err) < 0)
         return err_wrap(err, "cannot read %s", o->path);
@@ -320,7 +281,7 @@ static int copy_windows(const struct file_copy *c, struct original *o, const cha
             return more;
         if (stream == NULL) {
             upload = (struct host_file_range){w->offset, w->length, o->is_sparse};
-            if (o->here != NULL)
+            if (o->is_volume)
                 upload.length = MIN(o->size - w->offset, VOLUME_UPLOAD_BYTES);
             if (host_file_open_for_writing(c->there, to, upload, &stream, err) < 0)
                 return -(int)err->code;
@@ -406,12 +367,12 @@ int file_copy_fill(const struct file_copy *c, const char *path, const char *to, 
     return copy_contents(c, &o, to, err);
 }
 
-int file_copy_fill_volume(const struct file_copy *c, virConnectPtr here, const char *path,
-                          uint64_t size, const char *to, struct err *err)
+int file_copy_fill_volume(const struct file_copy *c, const char *path, uint64_t size,
+                          const char *to, struct err *err)
 {
     _cleanup_(original_close) struct original o = {
-        .path = path, .size = size, .fd = -1, .here = here};
-    if (check_prepared(c, to, size, err) < 0)
+        .path = path, .size = size, .is_volume = true, .fd = -1};
+    if (original_open(&o, err) < 0 || check_prepared(c, to, size, err) < 0)
         return -(int)err->code;
     return copy_contents(c, &o, to, err);
 }

@@ -31,10 +31,9 @@ int file_copy_create(const struct file_copy *c, const char *path, bool replace, 
 /* Writes the file into the empty file `to`, which the destination has prepared. */
 int file_copy_fill(const struct file_copy *c, const char *path, const char *to, struct err *err);
 
-/* Writes a logical volume of `size` bytes into the volume `to` of the same size. The agent cannot
- * open block devices, so it reads the volume through the local libvirt, `here`. */
-int file_copy_fill_volume(const struct file_copy *c, virConnectPtr here, const char *path,
-                          uint64_t size, const char *to, struct err *err);
+/* Writes a logical volume of `size` bytes into the volume `to` of the same size. */
+int file_copy_fill_volume(const struct file_copy *c, const char *path, uint64_t size,
+                          const char *to, struct err *err);
 
 /* Returns the number of bytes that a copy of the file sends, or 0 if it cannot be read. */
 uint64_t file_copy_measure(const char *path);
@@ -56,10 +55,6 @@ int file_copy_send(const struct file_copy *c, virStreamPtr stream, const char *d
 
 /* Returns true and fills *ret if the VM's migration is copying files. */
 bool file_copy_get_progress(struct libvirt *lv, const char *uuid, struct hv_progress *ret);
-
-/* Cancels all copies, and waits a few seconds for their streams to end. libvirtd 11.3 can deadlock
- * if a connection closes while it still has data of that connection's stream to write. */
-void file_copy_end_uploads(struct hypervisor *hv);
 
 /* Changes the bandwidth limit of the VM's copies. 0 removes the limit. */
 void file_copy_set_bandwidth(struct libvirt *lv, const char *uuid, uint32_t mib_s);

@@ -52,12 +52,14 @@ struct transfer {
     const struct hv_move *move;
     json_t *record;
     struct libvirt_peer peer;
+    struct libvirt_peer streams; /* for the contents of files */
 };
 
 static void transfer_done(struct transfer *t)
 {
     json_decref(t->record);
     libvirt_peer_end(&t->peer);
+    libvirt_peer_end(&t->streams);
 }
 
 static int connect_peer(struct transfer *t, struct err *err)
@@ -67,6 +69,16 @@ static int connect_peer(struct transfer *t, struct err *err)
         return 0;
     return libvirt_peer_begin(t->lv, t->move->to, key, libvirt_peer_use_for(t->move), &t->peer,
                               err);
+}
+
+static int prepare_file_copy(struct transfer *t, struct file_copy *ret, struct err *err)
+{
+    _cleanup_(freep) char *key = xasprintf("state of %s", t->move->uuid);
+    if (t->streams.lv == NULL &&
+        libvirt_peer_begin_for_streams(t->lv, t->move->to, key, &t->streams, err) < 0)
+        return -(int)err->code;
+    *ret = (struct file_copy){t->lv, t->move->uuid, t->streams.conn};
+    return 0;
 }
 
 /* ---- the record ---- */
@@ -312,8 +324,8 @@ static int send_nvram(struct transfer *t, const char *path, bool is_running, str
     /* Any hung pool blocks an upload. libvirt then creates the file from the template. */
     if (is_running && !peer_lists_pools(t))
         return check_nvram_unused(t, path, err);
-    const struct file_copy copy = {t->lv, t->move->uuid, t->peer.conn};
-    if (file_copy_compare(&copy, path, &state, err) < 0)
+    struct file_copy copy;
+    if (prepare_file_copy(t, &copy, err) < 0 || file_copy_compare(&copy, path, &state, err) < 0)
         return -(int)err->code;
     if (state == FILE_COPY_EQUAL) /* perhaps the same file, on storage not known to be shared */
         return 0;
@@ -336,8 +348,9 @@ static int send_save(struct transfer *t, virDomainPtr dom, const char *path, str
         file_record_init(path, t->move->uuid, t->move->vm, FILE_KIND_SAVED_STATE, &image, err) < 0)
         return -(int)err->code;
     file_record_seal(&image);
-    const struct file_copy copy = {t->lv, t->move->uuid, t->peer.conn};
-    if (record_flag(t, "save_copied", err) < 0 || file_copy_create(&copy, path, false, err) < 0)
+    struct file_copy copy;
+    if (prepare_file_copy(t, &copy, err) < 0 || record_flag(t, "save_copied", err) < 0 ||
+        file_copy_create(&copy, path, false, err) < 0)
         return -(int)err->code;
     if (virDomainIsActive(dom) != 0 || file_record_state(&image, NULL) != FILE_INTACT)
         return err_set(err, ERR_CONFLICT,

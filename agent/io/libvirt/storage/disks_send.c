@@ -121,7 +121,7 @@ int disks_verify_uploads(struct libvirt *lv, virDomainPtr dom, const struct subj
 /* ---- uploads ---- */
 
 /* A volume goes into the destination's pool of the same name, which may have another directory. */
-static int send_image(const struct file_copy *c, virConnectPtr here, const struct upload *upload,
+static int send_image(const struct file_copy *c, const struct upload *upload,
                       struct sent_file *sent, struct err *err)
 {
     const Skein__DiskImage *disk = upload->disk;
@@ -132,7 +132,7 @@ static int send_image(const struct file_copy *c, virConnectPtr here, const struc
         return libvirt_error(err, "cannot find the copy of %s in pool %s", upload->path,
                              disk->pool);
     if (is_logical_volume(upload))
-        return file_copy_fill_volume(c, here, upload->path, disk->capacity_bytes, to, err);
+        return file_copy_fill_volume(c, upload->path, disk->capacity_bytes, to, err);
     _cleanup_(file_patch_freep) struct file_patch *patch =
         file_patch_open(c, upload->path, to, false);
     if (patch == NULL)
@@ -194,8 +194,7 @@ static int send_one(const struct file_copy *c, virDomainPtr dom, const struct su
                     struct disks_originals *originals, struct err *err)
 {
     if (upload->layer == NULL)
-        return send_image(c, virDomainGetConnect(dom), upload,
-                          disks_originals_add_sent(originals, upload->path), err);
+        return send_image(c, upload, disks_originals_add_sent(originals, upload->path), err);
     int sent = send_read_only_file(c, upload->layer, move, err);
     if (sent <= 0)
         return sent;
