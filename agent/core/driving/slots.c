@@ -33,12 +33,16 @@ bool slots_is_held_by(struct driver *driver, const struct plan *p, const struct 
 static bool is_ending(const struct plan_move *m, const Skein__Progress *p)
 {
     msec divisor = MIGRATION_COPYING(m->how.concurrent) > 1 ? 2 : 3;
-    if (m->how.storage != MIGRATE_STORAGE_NONE && m->estimate_ms <= 3 * MIGRATION_PREPARATION_MS)
-        return p != NULL && p->total_mib > 0 && (msec)p->elapsed_ms >= m->estimate_ms / divisor;
+    if (p == NULL)
+        return false;
+    /* Only QEMU reports an iteration. Before its job, the source sends the disks by difference. */
+    bool is_mirrored = m->how.storage != MIGRATE_STORAGE_NONE && p->has_iteration;
+    if (is_mirrored && m->estimate_ms <= 3 * MIGRATION_PREPARATION_MS)
+        return p->total_mib > 0 && (msec)p->elapsed_ms >= m->estimate_ms / divisor;
     /* A busy VM still resends pages after this round, and resends more on a shared link. */
-    bool is_busy = p != NULL && m->how.concurrent == 2 && m->estimate_mib > p->total_mib;
+    bool is_busy = m->how.concurrent == 2 && m->estimate_mib > p->total_mib;
     double lead_ms = is_busy ? MIGRATION_PREPARATION_MS / 2.0 : MIGRATION_PREPARATION_MS;
-    return p != NULL && p->remaining_mib < p->total_mib &&
+    return p->remaining_mib < p->total_mib &&
            (double)p->elapsed_ms * (double)p->remaining_mib <=
                lead_ms * (double)(p->total_mib - p->remaining_mib);
 }

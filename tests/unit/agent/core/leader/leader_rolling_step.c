@@ -2,6 +2,7 @@
 #include "tests/unit/agent/core/leader/leader_fixture.h"
 
 static int slots = 3;
+static bool qemu_has_begun = true;
 
 static char *worker_wants_rolling(struct world *w, const struct evaluation *e, size_t *ret_len,
                                   const char **ret_nothing)
@@ -44,6 +45,7 @@ static void keep_copying_at(struct world *w, uint64_t elapsed_ms, uint64_t remai
             p.plan = j->plan;
             p.action = j->action;
             p.has_total_mib = p.has_remaining_mib = p.has_elapsed_ms = 1;
+            p.has_iteration = qemu_has_begun;
             p.total_mib = 100;
             p.remaining_mib = remaining_percent;
             p.elapsed_ms = elapsed_ms;
@@ -143,6 +145,19 @@ static void a_short_disk_copy_ends_by_its_estimate(void **state _unused_)
     assert_int_equal(w.starts, 3);
 }
 
+static void a_copy_by_difference_ends_by_its_progress(void **state _unused_)
+{
+    WITH_WORLD(10);
+    w.worker = worker_wants_disk_copies;
+    qemu_has_begun = false;
+    approve_rolling_step(&w);
+    keep_copying_at(&w, 2000, 90);
+    assert_int_equal(w.starts, 2);
+    keep_copying_at(&w, 500, 50);
+    assert_int_equal(w.starts, 3);
+    qemu_has_begun = true;
+}
+
 /* Ends the step's first migration after this time, while all others go on copying. */
 static unsigned starts_after_a_migration_of(msec duration)
 {
@@ -192,6 +207,7 @@ int main(void)
         cmocka_unit_test(later_migrations_start_one_after_another),
         cmocka_unit_test(a_busy_vm_shares_the_link_later),
         cmocka_unit_test(a_short_disk_copy_ends_by_its_estimate),
+        cmocka_unit_test(a_copy_by_difference_ends_by_its_progress),
         cmocka_unit_test(short_migrations_use_all_slots),
         cmocka_unit_test(at_most_five_migrations_share_a_link),
     };
