@@ -276,7 +276,8 @@ static int guard_name(struct libvirt *lv, const struct hv_move *move, struct err
     pthread_mutex_lock(&lv->lock);
     bool is_idle = lv->moves == NULL;
     pthread_mutex_unlock(&lv->lock);
-    gate_probe_forget(lv);
+    if (gate_probe_check_not_denied(err) == 0) /* a known denial is not probed for each VM */
+        gate_probe_forget(lv);
     int rc = install_optional_gate(lv, is_idle, err);
     /* Only the second failure of a probe removes a gate that libvirt cannot run. */
     return rc == -ERR_UNAVAILABLE ? install_optional_gate(lv, false, err) : rc;
