@@ -39,7 +39,7 @@ struct libvirt_uploads {
     bool is_copying;
     bool is_comparing; /* only the blocks that differ are sent (host/file_patch.h) */
     uint64_t expected_bytes, done_bytes; /* of the current pass over the files, without holes */
-    uint64_t sent_bytes;
+    uint64_t sent_bytes, compressed_away_bytes;
     msec began;           /* monotonic; 0: not yet */
     uint32_t limit_mib_s; /* 0: none */
     bool limits_reading;  /* the limit applies to what is compared, and not only to what is sent */

@@ -36,6 +36,8 @@ struct copy {
     struct file_record file;
     char original[512];
     bool is_uploaded, is_patched, is_mirrored, has_old_data;
+    bool has_key; /* as a patched file does */
+    struct checksum_key key;
     uint64_t allocated_bytes;
     struct truncation_watch watch;
     bool is_followed; /* QEMU writes to it, on a local file system */
@@ -77,12 +79,16 @@ void copy_proof_open(const char *state_dir)
 
 static json_t *copy_to_json(const struct copy *c)
 {
-    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:b, s:b, s:b, s:I, s:I}", "path",
-                     c->file.path, "original", c->original, "identity", c->file.identity, "version",
-                     c->file.version, "checksum", c->file.checksum, "uploaded", c->is_uploaded,
-                     "patched", c->is_patched, "mirrored", c->is_mirrored, "old_data",
-                     c->has_old_data, "header", c->watch.has_header, "size",
-                     (json_int_t)c->watch.size, "allocated", (json_int_t)c->allocated_bytes);
+    char key[HASH_HEX_SIZE] = "";
+    if (c->has_key)
+        hash_hex(c->key.bytes, key);
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:b, s:b, s:b, s:I, s:I}", "key",
+                     key, "path", c->file.path, "original", c->original, "identity",
+                     c->file.identity, "version", c->file.version, "checksum", c->file.checksum,
+                     "uploaded", c->is_uploaded, "patched", c->is_patched, "mirrored",
+                     c->is_mirrored, "old_data", c->has_old_data, "header", c->watch.has_header,
+                     "size", (json_int_t)c->watch.size, "allocated",
+                     (json_int_t)c->allocated_bytes);
 }
 
 static void copy_from_json(const json_t *o, struct copy *c)
@@ -93,6 +99,7 @@ static void copy_from_json(const json_t *o, struct copy *c)
     snprintf(f->version, sizeof f->version, "%s", or_empty(text_at(o, "version")));
     snprintf(f->checksum, sizeof f->checksum, "%s", or_empty(text_at(o, "checksum")));
     snprintf(c->original, sizeof c->original, "%s", or_empty(text_at(o, "original")));
+    c->has_key = hash_from_hex(or_empty(text_at(o, "key")), c->key.bytes);
     c->is_uploaded = json_path_is_true(o, "uploaded");
     c->is_patched = json_path_is_true(o, "patched");
     c->is_mirrored = json_path_is_true(o, "mirrored");
@@ -271,6 +278,7 @@ int copy_proof_expect(const char *uuid, const struct expected_copy *copies, size
         snprintf(c->original, sizeof c->original, "%s", copies[i].original);
         c->is_uploaded = copies[i].is_uploaded;
         c->is_patched = copies[i].is_patched;
+        c->has_key = c->is_patched && patch_receiver_get_key(copies[i].path, &c->key);
         c->is_mirrored = copies[i].is_mirrored;
         c->has_old_data = copies[i].has_old_data;
         c->allocated_bytes = copies[i].allocated_bytes;
@@ -366,7 +374,8 @@ static int sync_and_read(struct work *w, struct copy *c, struct err *err)
         return 0;
     file_record_seal(&c->file);
     posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* read the disk, and not the page cache */
-    if (checksum_compute(fd, count_block, w, c->file.checksum, err) < 0)
+    if (checksum_compute(fd, c->has_key ? &c->key : NULL, count_block, w, c->file.checksum, err) <
+        0)
         return err_wrap(err, "cannot be read");
     return 0;
 }

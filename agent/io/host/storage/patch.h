@@ -20,10 +20,12 @@
 #define PATCH_PART "part%u"
 #define PATCH_PARTS 2
 
-/* The file of sums begins with zeros, so that libvirt sees no image header. Then come the checksums
- * of some evenly spread blocks, which estimate the difference before the whole copy is read. */
+/* The file of sums begins with zeros, so that libvirt sees no image header. Then come the key of
+ * all checksums, which is new for each move, and the checksums of some evenly spread blocks, which
+ * estimate the difference before the whole copy is read. */
+#define PATCH_KEY_OFFSET ((uint64_t)4096)
 #define PATCH_SAMPLES 256
-#define PATCH_SAMPLES_OFFSET ((uint64_t)4096)
+#define PATCH_SAMPLES_OFFSET (PATCH_KEY_OFFSET + sizeof(struct checksum_key))
 #define PATCH_SUMS_OFFSET (PATCH_SAMPLES_OFFSET + (uint64_t)PATCH_SAMPLES * HASH_SIZE)
 
 enum patch_kind {
@@ -33,6 +35,7 @@ enum patch_kind {
     PATCH_ZERO,        /* the range becomes a hole */
     PATCH_END_OF_PART, /* the next record is in the other file */
     PATCH_END,         /* the copy is complete */
+    PATCH_COMPRESSED,  /* like PATCH_DATA, but its `length` bytes are one zstd frame */
 };
 
 /* All members are little-endian. */

@@ -6,6 +6,7 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <zstd.h>
 
 #include "agent/io/host/storage/kept_copies.h"
 #include "agent/io/host/storage/patch_target.h"
@@ -23,6 +24,7 @@ struct receiver {
     struct receiver *next;
     struct file_record file; /* the path and the UUID never change */
     char *spool;
+    struct checksum_key key;
     bool is_kept; /* the file is a kept copy, and no VM is arriving */
 
     /* The lock guards these. */
@@ -32,6 +34,7 @@ struct receiver {
 
     /* Only the thread uses these. */
     struct patch_target *target;
+    ZSTD_DCtx *decompressor;
     unsigned part;
     int part_fd;
     uint64_t position; /* of the next record in that part */
@@ -83,9 +86,9 @@ static int open_spool(struct receiver *r, struct err *err)
     for (unsigned part = 0; part < PATCH_PARTS; part++)
         if (empty_part(r, part, err) < 0)
             return -(int)err->code;
-    if (open_part(r, 0, err) < 0)
+    if (open_part(r, 0, err) < 0 || checksum_make_key(&r->key, err) < 0)
         return -(int)err->code;
-    return patch_target_open(r->file.path, sums, &r->target, err);
+    return patch_target_open(r->file.path, sums, &r->key, &r->target, err);
 }
 
 /* ---- the thread ---- */
@@ -111,7 +114,8 @@ static int read_record(struct receiver *r, struct patch_record *ret, void *data,
     if (n != (ssize_t)sizeof wire)
         return n < 0 ? err_set(err, ERR_IO, "cannot be received: %s", strerror(errno)) : 0;
     *ret = (struct patch_record){le64toh(wire.kind), le64toh(wire.offset), le64toh(wire.length)};
-    uint64_t length = ret->kind == PATCH_DATA ? ret->length : 0;
+    bool has_data = ret->kind == PATCH_DATA || ret->kind == PATCH_COMPRESSED;
+    uint64_t length = has_data ? ret->length : 0;
     if (length > CHECKSUM_BLOCK_BYTES)
         return err_set(err, ERR_INVALID, "has received a record that is too long");
     n = pread(r->part_fd, data, length, (off_t)(r->position + sizeof wire));
@@ -135,6 +139,18 @@ static int write_range(struct receiver *r, const struct patch_record *record, co
                               data != NULL ? data + skipped : NULL, err);
 }
 
+static int write_compressed(struct receiver *r, const struct patch_record *record,
+                            const void *frame, struct err *err)
+{
+    _cleanup_(freep) char *data = xmalloc(CHECKSUM_BLOCK_BYTES);
+    size_t length =
+        ZSTD_decompressDCtx(r->decompressor, data, CHECKSUM_BLOCK_BYTES, frame, record->length);
+    if (ZSTD_isError(length))
+        return err_set(err, ERR_INVALID, "has received a damaged record: %s",
+                       ZSTD_getErrorName(length));
+    return write_range(r, &(struct patch_record){PATCH_DATA, record->offset, length}, data, err);
+}
+
 static int apply_record(struct receiver *r, const struct patch_record *record, const void *data,
                         struct err *err)
 {
@@ -146,6 +162,8 @@ static int apply_record(struct receiver *r, const struct patch_record *record, c
         return patch_target_resize(r->target, record->length, allocates, err);
     case PATCH_DATA:
         return write_range(r, record, data, err);
+    case PATCH_COMPRESSED:
+        return write_compressed(r, record, data, err);
     case PATCH_ZERO:
         return write_range(r, record, NULL, err);
     case PATCH_END_OF_PART:
@@ -195,7 +213,10 @@ static void *run(void *arg)
     struct receiver *r = arg;
     struct file_record result = r->file;
     struct err err = {0};
+    r->decompressor = ZSTD_createDCtx();
+    REQUIRE(r->decompressor != NULL);
     receive(r, &result, &err);
+    ZSTD_freeDCtx(TAKE_PTR(r->decompressor));
     close_files(r);
     pthread_mutex_lock(&lock);
     memcpy(r->file.version, result.version, sizeof result.version);
@@ -319,6 +340,16 @@ int patch_receiver_poll(const char *path, struct err *err)
         r->polled_at = clock_mono();
     pthread_mutex_unlock(&lock);
     return -(int)err->code;
+}
+
+bool patch_receiver_get_key(const char *path, struct checksum_key *ret)
+{
+    pthread_mutex_lock(&lock);
+    const struct receiver *r = find(path);
+    if (r != NULL)
+        *ret = r->key;
+    pthread_mutex_unlock(&lock);
+    return r != NULL;
 }
 
 bool patch_receiver_is_active(const char *uuid)

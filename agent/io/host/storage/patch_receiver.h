@@ -5,6 +5,7 @@
 #ifndef SKEIN_AGENT_IO_HOST_STORAGE_PATCH_RECEIVER_H
 #define SKEIN_AGENT_IO_HOST_STORAGE_PATCH_RECEIVER_H
 
+#include "agent/io/host/storage/checksum.h"
 #include "agent/io/host/storage/file_records.h"
 
 /* Offers a spool directory for the file, and waits for the source in the background. */
@@ -19,6 +20,8 @@ int patch_receiver_stop(const char *uuid, struct err *err);
 /* Call this regularly, because a receiver ends if its source seems to be gone. Returns the error
  * that has ended the file's receiver, which continues the words "the copy PATH". */
 int patch_receiver_poll(const char *path, struct err *err);
+/* Returns the key of the file's checksums, or false if the file has no receiver. */
+bool patch_receiver_get_key(const char *path, struct checksum_key *ret);
 /* Returns true if the disks of an arriving VM are being patched, or were completed a moment ago. */
 bool patch_receiver_is_active(const char *uuid);
 

@@ -10,7 +10,7 @@
 #include "proto/base/fd.h"
 #include "proto/base/util.h"
 
-#define STEP_BLOCKS ((size_t)64) /* are read at a time, so that waiting records are not delayed */
+#define STEP_BLOCKS ((size_t)256) /* are read at a time, so that records do not wait long */
 #define STEP_BYTES (STEP_BLOCKS * CHECKSUM_BLOCK_BYTES)
 #define SIZE_LIMIT ((uint64_t)1 << 55) /* keeps the positions of samples from overflowing */
 
@@ -20,6 +20,7 @@ struct range {
 
 struct patch_target {
     int fd, sums;
+    struct checksum_key key;
     int writers;      /* inotify; reports when another process closes the file after writing */
     struct stat left; /* the file after this module's last change */
     uint64_t size;
@@ -49,8 +50,8 @@ void patch_target_free(struct patch_target *t)
 
 DEFINE_CLEANUP(struct patch_target, patch_target_free)
 
-int patch_target_open(const char *path, const char *sums, struct patch_target **ret,
-                      struct err *err)
+int patch_target_open(const char *path, const char *sums, const struct checksum_key *key,
+                      struct patch_target **ret, struct err *err)
 {
     _cleanup_(patch_target_freep) struct patch_target *t = xcalloc(1, sizeof *t);
     t->sums = t->writers = -1;
@@ -61,8 +62,9 @@ int patch_target_open(const char *path, const char *sums, struct patch_target **
     if (t->writers < 0 || inotify_add_watch(t->writers, path, IN_CLOSE_WRITE) < 0)
         return fail(err, "watched");
     t->sums = open(sums, O_RDWR | O_CLOEXEC | O_CREAT | O_EXCL, S_IRUSR | S_IWUSR);
-    if (t->sums < 0)
+    if (t->sums < 0 || pwrite(t->sums, key, sizeof *key, PATCH_KEY_OFFSET) != sizeof *key)
         return fail(err, "compared");
+    t->key = *key;
     *ret = TAKE_PTR(t);
     return 0;
 }
@@ -163,7 +165,7 @@ static bool collect(const struct checksum_block *block, void *arg)
 static int sum_up(const struct patch_target *t, struct range r, uint64_t position, struct err *err)
 {
     struct step s = {.offset = r.offset};
-    if (checksum_read(t->fd, r.offset, r.end, collect, &s, err) < 0)
+    if (checksum_read(t->fd, &t->key, r.offset, r.end, collect, &s, err) < 0)
         return check_unchanged(t, err) < 0 ? -(int)err->code : err_wrap(err, "cannot be read");
     size_t length = checksum_count_blocks(r.end - r.offset) * HASH_SIZE;
     return write_at(t->sums, s.sums, length, position) < 0 ? fail(err, "compared") : 0;

@@ -12,8 +12,8 @@
 struct patch_target; /* opaque */
 
 /* Creates the file of sums. */
-int patch_target_open(const char *path, const char *sums, struct patch_target **ret,
-                      struct err *err);
+int patch_target_open(const char *path, const char *sums, const struct checksum_key *key,
+                      struct patch_target **ret, struct err *err);
 void patch_target_free(struct patch_target *t); /* NULL is fine */
 
 int patch_target_resize(struct patch_target *t, uint64_t size, bool is_allocated, struct err *err);

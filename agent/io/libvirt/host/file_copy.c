@@ -76,6 +76,19 @@ void file_copy_count_compared(const struct file_copy *c, size_t bytes)
     sleep_ns(wait_ns);
 }
 
+void file_copy_count_compressed(const struct file_copy *c, size_t removed_bytes)
+{
+    pthread_mutex_lock(&c->lv->lock);
+    libvirt_find_move(c->lv, c->uuid)->files.compressed_away_bytes += removed_bytes;
+    pthread_mutex_unlock(&c->lv->lock);
+}
+
+uint64_t file_copy_get_unchanged_mib(const struct libvirt_uploads *files, uint64_t data_bytes)
+{
+    uint64_t changed_bytes = files->sent_bytes + files->compressed_away_bytes;
+    return (data_bytes - MIN(changed_bytes, data_bytes)) >> 20;
+}
+
 static void set_copying(const struct file_copy *c, bool is_copying)
 {
     pthread_mutex_lock(&c->lv->lock);

@@ -48,6 +48,10 @@ void file_copy_restart(const struct file_copy *c);
  */
 void file_copy_set_comparing(const struct file_copy *c, bool is_comparing);
 void file_copy_count_compared(const struct file_copy *c, size_t bytes);
+void file_copy_count_compressed(const struct file_copy *c, size_t removed_bytes);
+
+/* Returns how much of the files' data the destination already had. */
+uint64_t file_copy_get_unchanged_mib(const struct libvirt_uploads *files, uint64_t data_bytes);
 
 /* Writes to an upload's stream, within the bandwidth limit. `name` is for errors. */
 int file_copy_send(const struct file_copy *c, virStreamPtr stream, const char *data, size_t length,

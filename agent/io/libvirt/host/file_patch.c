@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <time.h>
+#include <zstd.h>
 
 #include "agent/io/definition/xml_disk.h"
 #include "agent/io/host/storage/kept_copies.h"
@@ -13,10 +15,12 @@
 
 /* A stream has no flow control, so this bounds what the destination's libvirt has to queue. */
 #define PART_BYTES ((uint64_t)16 << 20)
-#define PART_RECORDS 8192 /* bounds the time that the destination needs for a part */
+#define PART_RECORDS 2048 /* bounds the time that the destination needs for a part */
 #define SUMS_BATCH 8192   /* the checksums of 512 MiB */
 #define POLL_US 20000     /* while the destination reads or writes */
 #define EQUAL_SAMPLES 7   /* for each differing one, from which on a copy counts as recent */
+#define ZSTD_LEVEL 1
+#define SPARE_NS_MAX INT64_C(200000000) /* bridges the time in which empty socket buffers fill */
 #define SMALL_HOLES_BYTES ((uint64_t)1 << 20)
 
 struct file_patch {
@@ -30,6 +34,9 @@ struct file_patch {
     virStreamPtr stream; /* NULL: that part has not begun */
     uint64_t part_bytes, part_records;
     struct buf unsent;
+    ZSTD_CCtx *compressor;
+    int64_t spare_ns; /* spent waiting for the link, and not yet used for compression */
+    char frame[CHECKSUM_BLOCK_BYTES];
 };
 
 /* One reading of the local file. */
@@ -39,6 +46,7 @@ struct pass {
     struct stat opened;
     uint64_t size;
     bool is_sparse;
+    struct checksum_key key;
     struct hash_run *whole; /* NULL unless the file is at rest */
     struct err err;         /* why a visit has stopped the reading */
 
@@ -86,6 +94,7 @@ void file_patch_free(struct file_patch *p)
         virStoragePoolDestroy(p->pool);
     virStoragePoolFreep(&p->pool);
     buf_done(&p->unsent);
+    ZSTD_freeCCtx(p->compressor);
     free(p->path);
     free(p);
 }
@@ -100,6 +109,9 @@ struct file_patch *file_patch_open(const struct file_copy *c, const char *path, 
     _cleanup_(freep) char *xml = xasprintf(
         "<pool type='dir'><name>%s</name><target><path>%s</path></target></pool>", name, directory);
     *p = (struct file_patch){.copy = c, .path = xstrdup(path), .is_direct = is_direct};
+    p->spare_ns = SPARE_NS_MAX;
+    p->compressor = ZSTD_createCCtx();
+    REQUIRE(p->compressor != NULL);
     file_patch_remove_pool(c->there, spool);
     p->pool = virStoragePoolCreateXML(c->there, xml, 0);
     if (p->pool == NULL)
@@ -168,6 +180,18 @@ static int download_sums(const struct file_patch *p, uint64_t offset, size_t len
 
 /* ---- records ---- */
 
+static int64_t read_clock_ns(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec * INT64_C(1000000000) + now.tv_nsec;
+}
+
+static void note_wait_for_link(struct file_patch *p, int64_t began_ns)
+{
+    p->spare_ns = MIN(p->spare_ns + read_clock_ns() - began_ns, SPARE_NS_MAX);
+}
+
 static int begin_part(struct file_patch *p, struct err *err)
 {
     if (await_empty_part(p, p->part, err) < 0)
@@ -187,8 +211,10 @@ static int flush(struct file_patch *p, struct err *err)
 {
     if (p->stream == NULL && begin_part(p, err) < 0)
         return -(int)err->code;
+    int64_t began_ns = read_clock_ns();
     if (file_copy_send(p->copy, p->stream, p->unsent.data, p->unsent.len, p->path, err) < 0)
         return -(int)err->code;
+    note_wait_for_link(p, began_ns);
     p->unsent.len = 0;
     return 0;
 }
@@ -207,7 +233,9 @@ static int end_part(struct file_patch *p, enum patch_kind kind, struct err *err)
     append(p, (struct patch_record){.kind = kind}, NULL);
     if (flush(p, err) < 0)
         return -(int)err->code;
+    int64_t began_ns = read_clock_ns();
     int rc = virStreamFinish(p->stream) < 0 ? libvirt_error(err, "cannot send %s", p->path) : 0;
+    note_wait_for_link(p, began_ns);
     virStreamFree(TAKE_PTR(p->stream));
     p->part = (p->part + 1) % PATCH_PARTS;
     p->part_bytes = p->part_records = 0;
@@ -222,6 +250,28 @@ static int send_record(struct file_patch *p, struct patch_record r, const void *
         return end_part(p, PATCH_END_OF_PART, err);
     bool has_room = p->unsent.len + sizeof r + CHECKSUM_BLOCK_BYTES <= FILE_COPY_CHUNK_BYTES;
     return has_room ? 0 : flush(p, err);
+}
+
+/* Returns the size of the frame, or 0 if the data is better sent as it is. Compression gets only as
+ * much time as the link has kept the source waiting, so that it does not slow a fast link down. */
+static size_t compress(struct file_patch *p, const void *data, size_t length)
+{
+    if (p->spare_ns <= 0)
+        return 0;
+    int64_t began_ns = read_clock_ns();
+    size_t size = ZSTD_compressCCtx(p->compressor, p->frame, length - 1, data, length, ZSTD_LEVEL);
+    p->spare_ns -= read_clock_ns() - began_ns;
+    return ZSTD_isError(size) ? 0 : size; /* data that does not shrink does not fit */
+}
+
+static int send_data(struct file_patch *p, uint64_t offset, const void *data, size_t length,
+                     struct err *err)
+{
+    size_t size = compress(p, data, length);
+    if (size == 0)
+        return send_record(p, (struct patch_record){PATCH_DATA, offset, length}, data, err);
+    file_copy_count_compressed(p->copy, length - size);
+    return send_record(p, (struct patch_record){PATCH_COMPRESSED, offset, size}, p->frame, err);
 }
 
 /* ---- one pass ---- */
@@ -255,8 +305,9 @@ static int begin_pass(struct pass *s, struct err *err)
     unsigned part = p->part;
     append(p, (struct patch_record){s->is_sparse ? PATCH_RESIZE : PATCH_ALLOCATE, 0, s->size},
            NULL);
-    return end_part(p, PATCH_END_OF_PART, err) < 0 ? -(int)err->code
-                                                   : await_empty_part(p, part, err);
+    if (end_part(p, PATCH_END_OF_PART, err) < 0 || await_empty_part(p, part, err) < 0)
+        return -(int)err->code;
+    return download_sums(p, PATCH_KEY_OFFSET, sizeof s->key, &s->key, err);
 }
 
 /* Returns the destination's checksum of the block, or NULL with s->err set. */
@@ -327,11 +378,11 @@ static int send_block(struct pass *s, const struct checksum_block *block)
         find_data(s, at);
         bool is_hole = at < s->data_from;
         uint64_t stop = MIN(is_hole ? s->data_from : s->data_to, end);
-        const struct patch_record r = {PATCH_DATA, at, stop - at};
+        const uint8_t *data = block->data + (at - block->offset);
         if (is_hole && send_zeros(s, at, stop) < 0)
             return -(int)s->err.code;
-        if (!is_hole && (flush_zeros(s) < 0 ||
-                         send_record(s->patch, r, block->data + (at - block->offset), &s->err) < 0))
+        if (!is_hole &&
+            (flush_zeros(s) < 0 || send_data(s->patch, at, data, stop - at, &s->err) < 0))
             return -(int)s->err.code;
         at = stop;
     }
@@ -372,7 +423,7 @@ static bool compare_block(const struct checksum_block *block, void *arg)
 
 static int send_differences(struct pass *s, enum patch_kind last, struct err *err)
 {
-    int rc = checksum_read(s->fd, 0, s->size, compare_block, s, err);
+    int rc = checksum_read(s->fd, &s->key, 0, s->size, compare_block, s, err);
     if (rc < 0 && s->err.code == ERR_OK)
         return err_wrap(err, "cannot read %s", s->patch->path);
     if (rc < 0 || compare_holes(s, s->size) < 0 || flush_zeros(s) < 0) {
@@ -399,7 +450,7 @@ static int is_recent_copy(struct pass *s, struct err *err)
         uint8_t ours[HASH_SIZE] = {0};
         uint64_t offset = patch_locate_sample(s->size, i);
         uint64_t end = MIN(offset + CHECKSUM_BLOCK_BYTES, s->size);
-        if (checksum_read(s->fd, offset, end, take_sum, ours, err) < 0)
+        if (checksum_read(s->fd, &s->key, offset, end, take_sum, ours, err) < 0)
             return err_wrap(err, "cannot read %s", s->patch->path);
         if (checksum_is_zero(ours))
             continue;

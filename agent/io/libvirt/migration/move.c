@@ -409,8 +409,7 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     if (move->handover && self.paused_at != 0) /* libvirt's downtime excludes the handover */
         ret->downtime_ms = MAX(ret->downtime_ms, (uint32_t)(start + took - self.paused_at));
     ret->elapsed_ms = (uint64_t)took;
-    ret->saved_mib =
-        (originals.data_bytes - MIN(self.files.sent_bytes, originals.data_bytes)) >> 20;
+    ret->saved_mib = file_copy_get_unchanged_mib(&self.files, originals.data_bytes);
     if (originals.has_disks || move->how.mode == MIGRATE_OFFLINE)
         ret->transferred_mib += self.files.sent_bytes >> 20;
     else if (self.disk_mib >= disks.capacity_mib)
@@ -549,10 +548,10 @@ static int send_copy(struct libvirt *lv, const struct hv_move *move, struct hv_s
         rc = difference_prepare(lv, call.dom, &s, move, err);
     move_end(lv, &self, false);
     const struct libvirt_uploads *files = &self.files;
-    *ret = (struct hv_stats){
-        .elapsed_ms = (uint64_t)(clock_mono() - start),
-        .transferred_mib = files->sent_bytes >> 20,
-        .saved_mib = (files->expected_bytes - MIN(files->sent_bytes, files->expected_bytes)) >> 20};
+    *ret =
+        (struct hv_stats){.elapsed_ms = (uint64_t)(clock_mono() - start),
+                          .transferred_mib = files->sent_bytes >> 20,
+                          .saved_mib = file_copy_get_unchanged_mib(files, files->expected_bytes)};
     return rc;
 }
 

@@ -138,7 +138,7 @@ static int read_original(struct reader *r, struct sent_file *file, struct err *e
     _cleanup_(closep) int fd = open(file->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0)
         return err_set(err, ERR_IO, "cannot read %s: %s", file->path, strerror(errno));
-    if (checksum_compute(fd, count_block, r, file->checksum, err) < 0)
+    if (checksum_compute(fd, NULL, count_block, r, file->checksum, err) < 0)
         return err_wrap(err, "cannot read %s", file->path);
     return 0;
 }

@@ -42,7 +42,7 @@ static void checksum_of(const char *path, char ret[HASH_HEX_SIZE])
 {
     struct err err;
     _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
-    assert_ok(checksum_compute(fd, go_on, NULL, ret, &err), &err);
+    assert_ok(checksum_compute(fd, NULL, go_on, NULL, ret, &err), &err);
 }
 
 static void expect_copy(bool is_uploaded)

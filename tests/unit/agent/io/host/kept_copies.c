@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <zstd.h>
 
 #include "agent/io/host/storage/kept_copies.h"
 #include "agent/io/host/storage/patch_receiver.h"
@@ -16,6 +17,7 @@
 
 static char directory[] = "/tmp/skein-kept-copies-XXXXXX";
 static char *disk;
+static struct checksum_key key;
 
 static void run(const char *command)
 {
@@ -95,7 +97,8 @@ static struct patch_target *open_target(void)
     struct err err;
     struct patch_target *t = NULL;
     run("rm -f disk sums; cp original disk");
-    assert_ok(patch_target_open(disk, "sums", &t, &err), &err);
+    assert_ok(checksum_make_key(&key, &err), &err);
+    assert_ok(patch_target_open(disk, "sums", &key, &t, &err), &err);
     return t;
 }
 
@@ -146,9 +149,30 @@ static void checksum_follows_every_patch(void **state _unused_)
         assert_ok(patch_target_finish(t, &record, &err), &err);
         patch_target_free(t);
         _cleanup_(closep) int fd = open(disk, O_RDONLY | O_CLOEXEC);
-        assert_ok(checksum_compute(fd, go_on, NULL, expected, &err), &err);
+        assert_ok(checksum_compute(fd, &key, go_on, NULL, expected, &err), &err);
         assert_string_equal(record.checksum, expected);
     }
+}
+
+static void checksums_depend_on_the_key_and_on_every_block(void **state _unused_)
+{
+    struct err err;
+    char first[HASH_HEX_SIZE], changed[HASH_HEX_SIZE], other_key[HASH_HEX_SIZE];
+    run("head -c 3500000 /dev/zero | tr '\\0' a >disk");
+    _cleanup_(closep) int fd = open(disk, O_RDWR | O_CLOEXEC);
+    assert_ok(checksum_make_key(&key, &err), &err);
+    assert_ok(checksum_compute(fd, &key, go_on, NULL, first, &err), &err);
+    for (off_t at = 3499999; at >= 0; at -= 499999) {
+        assert_int_equal(pwrite(fd, "b", 1, at), 1);
+        assert_ok(checksum_compute(fd, &key, go_on, NULL, changed, &err), &err);
+        assert_string_not_equal(changed, first);
+        assert_int_equal(pwrite(fd, "a", 1, at), 1);
+    }
+    assert_ok(checksum_compute(fd, &key, go_on, NULL, changed, &err), &err);
+    assert_string_equal(changed, first);
+    assert_ok(checksum_make_key(&key, &err), &err);
+    assert_ok(checksum_compute(fd, &key, go_on, NULL, other_key, &err), &err);
+    assert_string_not_equal(other_key, first);
 }
 
 static void other_writer_ends_the_patching(void **state _unused_)
@@ -167,7 +191,7 @@ static void other_writer_ends_the_patching(void **state _unused_)
     }
 }
 
-static void send_part(unsigned part, struct patch_record record, const void *data)
+static void write_part(unsigned part, struct patch_record record, const void *data)
 {
     const struct patch_record wire = {htole64(record.kind), htole64(record.offset),
                                       htole64(record.length)};
@@ -178,8 +202,22 @@ static void send_part(unsigned part, struct patch_record record, const void *dat
     assert_int_equal(write_all(fd, &wire, sizeof wire), 0);
     assert_int_equal(write_all(fd, data, data != NULL ? record.length : 0), 0);
     assert_int_equal(write_all(fd, &end, sizeof end), 0);
-    _cleanup_(freep) char *wait = xasprintf("while test -s %s; do sleep 0.01; done", path);
+}
+
+static void send_part(unsigned part, struct patch_record record, const void *data)
+{
+    write_part(part, record, data);
+    _cleanup_(freep) char *wait = xasprintf(
+        "while test -s " KEPT_COPIES_DIRECTORY "/*/" PATCH_PART "; do sleep 0.01; done", part);
     run(wait);
+}
+
+static void await_sums(uint64_t bytes)
+{
+    _cleanup_(freep) char *summed = xasprintf("until test $(stat -c %%s " KEPT_COPIES_DIRECTORY
+                                              "/*/sums) = %llu; do sleep 0.01; done",
+                                              (unsigned long long)patch_locate_sum(bytes));
+    run(summed);
 }
 
 static void prepared_copy_is_never_an_image(void **state _unused_)
@@ -191,10 +229,7 @@ static void prepared_copy_is_never_an_image(void **state _unused_)
     assert_ok(patch_receiver_start_kept(disk, UUID, &err), &err);
     assert_false(patch_receiver_is_active(UUID));
     send_part(0, (struct patch_record){PATCH_RESIZE, 0, sizeof data}, NULL);
-    _cleanup_(freep) char *summed = xasprintf("until test $(stat -c %%s " KEPT_COPIES_DIRECTORY
-                                              "/*/sums) = %llu; do sleep 0.01; done",
-                                              (unsigned long long)patch_locate_sum(sizeof data));
-    run(summed);
+    await_sums(sizeof data);
     send_part(1, (struct patch_record){PATCH_DATA, 0, sizeof data}, data);
     run("test ! -e disk && test $(stat -c %a " KEPT ") = 600");
     run("head -c 24 " KEPT " | grep -q 'This is not a disk image'");
@@ -209,6 +244,30 @@ static void prepared_copy_is_never_an_image(void **state _unused_)
     assert_ok(patch_receiver_stop(UUID, &err), &err);
 }
 
+static void compressed_blocks_are_checked(void **state _unused_)
+{
+    struct err err;
+    char frame[256];
+    _cleanup_(freep) char *data = xmalloc(2 * CHECKSUM_BLOCK_BYTES);
+    memset(data, 'x', 2 * CHECKSUM_BLOCK_BYTES);
+    run("rm -rf " KEPT_COPIES_DIRECTORY "; : >disk");
+    assert_ok(patch_receiver_start(disk, UUID, &err), &err);
+    send_part(0, (struct patch_record){PATCH_RESIZE, 0, 4 * CHECKSUM_BLOCK_BYTES}, NULL);
+    await_sums(4 * CHECKSUM_BLOCK_BYTES);
+    size_t size = ZSTD_compress(frame, sizeof frame, data, 5000, 1);
+    send_part(1, (struct patch_record){PATCH_COMPRESSED, 100, size}, frame);
+    run("test $(tr -cd x <disk | wc -c) = 5000");
+    run("test $(tail -c +101 disk | head -c 5000 | tr -cd x | wc -c) = 5000");
+
+    size = ZSTD_compress(frame, sizeof frame, data, 2 * CHECKSUM_BLOCK_BYTES, 1);
+    write_part(0, (struct patch_record){PATCH_COMPRESSED, 0, size}, frame);
+    while (patch_receiver_poll(disk, &err) == 0)
+        usleep(1000);
+    assert_int_equal(err.code, ERR_INVALID);
+    run("test $(tr -cd x <disk | wc -c) = 5000");
+    assert_ok(patch_receiver_stop(UUID, &err), &err);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -217,8 +276,10 @@ int main(void)
         cmocka_unit_test(only_kept_copies_are_deleted),
         cmocka_unit_test(all_copies_go_and_nothing_else),
         cmocka_unit_test(checksum_follows_every_patch),
+        cmocka_unit_test(checksums_depend_on_the_key_and_on_every_block),
         cmocka_unit_test(other_writer_ends_the_patching),
         cmocka_unit_test(prepared_copy_is_never_an_image),
+        cmocka_unit_test(compressed_blocks_are_checked),
     };
     return cmocka_run_group_tests(tests, enter_directory, remove_directory);
 }
