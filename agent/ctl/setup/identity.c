@@ -332,12 +332,15 @@ int identity_link(struct undo *undo, struct err *err)
 int identity_install(const json_t *files, const char *authorities, struct undo *undo,
                      struct err *err)
 {
-    if (files == NULL && identity_believes(authorities))
+    _cleanup_(freep) char *own = identity_own_authorities(); /* it is about to be replaced */
+    if (files == NULL && own == NULL && identity_believes(authorities))
         return 0;
     int rc = take_notes(undo, identity_files, err);
     if (rc == 0)
         rc = take_notes(undo, touched, err);
-    if (rc == 0 && files != NULL && (rc = mirror_own(err)) == 0)
+    if (rc == 0)
+        rc = mirror_own(err);
+    if (rc == 0 && files != NULL)
         rc = put_files(files, err);
     if (rc == 0 && files != NULL)
         rc = move_replaced_keys(err);

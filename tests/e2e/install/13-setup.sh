@@ -95,6 +95,7 @@ check "other clients are served" served
 check "own settings stay" on hv1 grep -q '^max_clients = 4000 # ours' /etc/libvirt/libvirtd.conf
 check "hv2 enforces its own revocations and the cluster's" wait_until 10 on hv2 sh -ec 'list=/etc/pki/CA/cacrl.pem
     grep "^crl_file = .$list" /etc/libvirt/libvirtd.conf; [ $(grep -c BEGIN $list) = 3 ]; cmp $list.others /etc/ssl/virt/crl.pem'
+check "and reads its CAs from the file that the agent maintains" on hv2 grep '^ca_file = ./etc/pki/CA/cacert.pem' /etc/libvirt/libvirtd.conf
 check "the guest runs on" runs hv1 web1
 check "the setup has raised no alarm" omits SKEIN_ alarms_so_far
 
