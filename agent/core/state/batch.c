@@ -139,6 +139,7 @@ int batch_try(struct state *st, const ProtobufCBinaryData *list, struct err *err
     if (batch_check_version(st, err) < 0 || batch_read(list->data, list->len, &batch, err) < 0 ||
         copy_for_trial(st, &batch, trial, err) < 0)
         return -(int)err->code;
+    trial->is_trial = true;
     trial->agreed = st->agreed; /* borrowed */
     int rc = apply_all(trial, &st->last, &batch, err);
     trial->agreed = NULL;

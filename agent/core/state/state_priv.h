@@ -52,6 +52,7 @@ struct state {
     Skein__StoppedVm **stopped_vms; /* sorted by UUID */
     size_t n_stopped_vms, cap_stopped_vms;
     bool records_stopped_vms; /* all voters do; see records_0_7.h */
+    bool is_trial;            /* a copy for batch_try(), whose history is discarded */
     Skein__Roll *roll;        /* owned; NULL: there never was one */
     struct roll_terms roll_terms;
     struct Skein__FenceState *fence; /* owned; NULL: empty */

@@ -196,6 +196,9 @@ static bool describe_tags(const json_t *command, const char *subject, struct buf
 {
     JSON_EACH_MEMBER (key, value, json_object_get(command, "values")) {
         struct tag_key tag;
+        /* This runs for each subject of a command, and parsing all keys would take too long. */
+        if (subject == NULL || strstr(key, subject) == NULL)
+            continue;
         if (!tag_setting_parse(key, &tag) || !text_is(subject, tag.id))
             continue;
         buf_addf(text, "%s%s", text->len > 0 ? ", " : "", tag.key);

@@ -702,13 +702,14 @@ int state_apply_envelope(struct state *st, const Skein__EnvelopePut *put, struct
         return -(int)err->code;
     set_text(st->last.who, sizeof st->last.who, c.person);
     replay_list_expire(st);
-    _cleanup_json_ json_t *before = changes_read_values(st, &c);
+    _cleanup_json_ json_t *before = st->is_trial ? NULL : changes_read_values(st, &c);
     int rc = apply_command(st, &c, put, err);
-    if (rc == 0) {
-        replay_list_add(st, &c);
+    if (rc != 0)
+        return rc;
+    replay_list_add(st, &c);
+    if (!st->is_trial)
         timeline_add_command(st, &c, before);
-    }
-    return rc;
+    return 0;
 }
 
 int state_apply_close(struct state *st, const Skein__RequestClose *close, struct err *err)
