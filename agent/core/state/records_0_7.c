@@ -187,7 +187,11 @@ void state_0_7_inherit_stopped_vms(struct state *st)
         }
 }
 
-/* ---- following migrations ---- */
+/* ---- following migrations ----
+ *
+ * The voters of 0.7.0 search the plans in exactly this way. Without it, a stored log would give
+ * other records, and the voters of a mixed cluster would disagree. From version 0.8 on, the permit
+ * writes the destination into the record instead. */
 
 /* A start can get its permit before the source of the preceding migration has reported. */
 static bool is_unfinished_start(const struct plan_item *i)
