@@ -123,6 +123,24 @@ static void shutdown_is_reported_after_start(struct sim *s)
     EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) >= 0);
 }
 
+/* The last successful migration led to hv4, and the new leader has no list of hv5. */
+static void vm_returns_to_silent_host(struct sim *s)
+{
+    request_migration(s, 0, HV4);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4 && !has_open_plan(s));
+    request_migration(s, 0, HV5);
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV5) == 1);
+    ha_isolate(s, HV5, 8 * MINUTE);
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) == HV5);
+    send_about_newest_plan(s, ALL_ADMIN, "cancel");
+    EXPECT_WITHIN(s, 4 * MINUTE, !has_open_plan(s));
+    restart_all_agents(s);
+    run_for(s, MINUTE);
+    send_for_hosts(s, "drain", HV4);
+    for (msec until = s->now + MINUTE; s->now < until; step(s))
+        EXPECT(s, !has_open_plan(s));
+}
+
 static void slow_migrations_with_old_agents(struct sim *s)
 {
     slow_migrations(s);
@@ -147,5 +165,7 @@ const struct all_scenario all_record_scenarios[] = {
      .play = vm_moves_offline_beside_former_host, .arrange = slow_migrations_with_old_agents},
     {"stopped-vm-is-deleted-unseen", 4, "office-hours", "4", .play = stopped_vm_is_deleted_unseen},
     {"shutdown-is-reported-after-start", 4, "", "4", .play = shutdown_is_reported_after_start},
+    {"vm-returns-to-silent-host", 5, "", "5", .play = vm_returns_to_silent_host,
+     .arrange = slow_migrations},
     {0},
 };

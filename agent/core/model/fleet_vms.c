@@ -456,16 +456,29 @@ static struct placed *place_vms(const struct view *view, const struct state *sta
     return all;
 }
 
+static bool has_listed_since(const struct view_host *host, const struct moved *moved,
+                             const struct moment *now)
+{
+    msec seen = now->wall - view_time_since(host, VIEW_LISTED_VMS, *now);
+    return seen >= moved->ended + SEEN_BEFORE_MS;
+}
+
 /* A host says what it saw a moment ago: a VM that has left it since, as the voters agreed, is where
  * it went. */
 static const struct view_host *where_now(const struct view *view, const struct placed *vm,
                                          const struct moved *moved, const struct moment *now)
 {
     const struct view_host *there = moved != NULL ? view_find(view, moved->move->to) : NULL;
-    msec seen = now->wall - view_time_since(vm->host, VIEW_LISTED_VMS, *now);
-    bool left = there != NULL && strcmp(vm->host->name, moved->move->from) == 0 &&
-                seen < moved->ended + SEEN_BEFORE_MS;
-    return left ? there : vm->host;
+    const Skein__VmDetail *listed;
+    if (there == NULL || strcmp(vm->host->name, moved->move->from) != 0)
+        return vm->host;
+    if (has_listed_since(vm->host, moved, now))
+        return vm->host;
+    /* The VM has left the destination again, and may have returned to a host that is now silent. */
+    if (has_listed_since(there, moved, now) &&
+        reports_recall_vm(there, vm->vm->uuid, &listed) == TRI_NO)
+        return vm->host;
+    return there;
 }
 
 void fleet_add_vms(struct fleet_model *fleet, const struct view *view, const struct state *state,
