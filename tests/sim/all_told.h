@@ -16,6 +16,8 @@ struct told_work {
 bool all_is_true_cause(const struct sim *s, const struct told_work *work,
                        const struct progress *progress);
 bool all_may_be_held(const struct sim *s, int vm);
+/* Returns true if the host still follows an action whose other host is away. */
+bool all_has_unconcluded_action(const struct sim *s, const char *host);
 
 /* ---- all_told_roll.c ---- */
 

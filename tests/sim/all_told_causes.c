@@ -203,19 +203,23 @@ static bool is_unconcluded(const struct sim *s, const struct plan_item *item, co
     return plan_item_live(item) || plan_item_state(item) == ALL_ACTION(NEEDS_OPERATOR);
 }
 
+bool all_has_unconcluded_action(const struct sim *s, const char *host)
+{
+    FOR_EACH_PLAN (p, s->witness)
+        FOR_EACH_ITEM (item, p)
+            if (is_unconcluded(s, item, host))
+                return true;
+    return false;
+}
+
 /* docs/concepts/power.md, "When hosts stay up": a standby waits for the host's own actions. The
  * hosts also enforce the limits on concurrent migrations, even after the leader's permit. */
 static bool is_source_hindered(const struct sim *s, const struct told_work *work,
                                const struct progress *progress)
 {
-    FOR_EACH_ITEM (standby, work->plan) {
-        if (standby->move->type != PLAN_STANDBY)
-            continue;
-        FOR_EACH_PLAN (p, s->witness)
-            FOR_EACH_ITEM (item, p)
-                if (is_unconcluded(s, item, standby->move->to))
-                    return true;
-    }
+    FOR_EACH_ITEM (item, work->plan)
+        if (item->move->type == PLAN_STANDBY && all_has_unconcluded_action(s, item->move->to))
+            return true;
     return has_reached_limit(s, work, progress) || has_troubled_action(s, work, progress);
 }
 

@@ -138,6 +138,9 @@ bool all_is_true_roll_stop(const struct sim *s, msec hindered_at)
     if (says(roll, "did not become healthy")) {
         if (had_vm_lately(s, host)) /* the program does not begin then */
             return true;
+        if (says(roll, "a migration is still in progress") &&
+            all_has_unconcluded_action(s, blamed->host))
+            return true;
         msec busy_at = MAX(s->all->hosts[host].unwell_at, s->all->hosts[host].update_ends_at);
         return s->now - busy_at <= state_roll_terms(s->witness)->settle + ALL_NOTICED_MS;
     }

@@ -313,6 +313,9 @@ void all_run_roll_task(struct sim *s, struct sim_host *h, const struct effect *e
     CODEC_SET(&said, answer, SKEIN__ROLL_ANSWER__ANSWER_YES); /* every host needs the update */
     if (task.works)
         said.answer = run_update(s, h, &task);
+    if (task.works && task.not_now.code != ERR_OK &&
+        !text_is(s->all->hosts[h->index].updated, task.roll))
+        said.message = task.not_now.msg;
     frame.kind_case = SKEIN__FRAME__KIND_ROLL_SAID;
     frame.roll_said = &said;
     size_t len;
