@@ -9,9 +9,21 @@
 #include "agent/core/state/desired.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define FINDINGS_MAX 20 /* one failed storage server can keep hundreds of VMs from starting */
 #define CLUSTER_START_MS 45000 /* after its turn, by when a VM has usually started */
+
+/* The usual remedy of the last finding is to start the VM, which needs a definition. */
+static void advise_for_missing_vm(json_t *health, const Skein__VmRecord *vm)
+{
+    json_t *finding = json_array_get(health, json_array_size(health) - 1);
+    const char *name = shell_choose_vm_name_or_uuid(vm->name, vm->uuid);
+    json_object_set_new(
+        finding, "remedy",
+        json_sprintf("if %s was deleted, run: %s; otherwise define it again, and %s", vm->name,
+                     SHELL("skein ha acknowledge %s", name), text_of(finding, "remedy")));
+}
 
 /* One finding for the n VMs of one host. */
 static void check_down_on_host(const struct api_context *c, Skein__VmRecord *const *vms, size_t n,
@@ -56,6 +68,8 @@ static void check_down_on_host(const struct api_context *c, Skein__VmRecord *con
                  or_empty(failed->desired->failure));
     api_add_finding(health, CHECK_VMS_DOWN, vms[0]->host, api_text(text.data));
     health_set_extent(health, n);
+    if (missing == n)
+        advise_for_missing_vm(health, vms[0]);
 }
 
 /* Returns what keeps the VM from starting, which the caller frees, or NULL. */
@@ -66,16 +80,6 @@ static char *find_fault(const Skein__VmRecord *vm, const Skein__DesiredState *st
     if (stop->failed_starts > 0)
         return xasprintf("its start has failed: %s", or_empty(stop->failure));
     return NULL;
-}
-
-/* The usual remedy is to start the VM, which needs a definition. */
-static void advise_for_missing_vm(json_t *health, const Skein__VmRecord *vm)
-{
-    json_t *finding = json_array_get(health, json_array_size(health) - 1);
-    const char *name = shell_choose_vm_name_or_uuid(vm->name, vm->uuid);
-    json_object_set_new(finding, "remedy",
-                        json_sprintf("define the VM again; or if it was deleted, run: %s",
-                                     SHELL("skein ha acknowledge %s", name)));
 }
 
 static void check_stopped_vms(const struct api_context *c, json_t *health)
