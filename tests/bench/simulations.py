@@ -1,8 +1,9 @@
 #!/usr/bin/env -S python3 -B
 """Compare the CPU time of `skein policy check` and of a day's backtest with that of another build.
 
-Both programs run on the same three hosts, with 30 and with 900 VMs. The exit status is 1 if their results differ, or if
-the first program needs more than a third of the other's CPU time.
+Both programs run in turn on the same three hosts, with 30 and with 900 VMs. Other load only adds CPU time, so the fastest
+run of each counts. The exit status is 1 if their results differ, or if the first program needs more than a third of the
+other's CPU time.
 """
 import argparse
 import datetime
@@ -77,23 +78,30 @@ def measure(program: str, arguments: list[str]) -> tuple[float, Json]:
     return seconds, {key: value for key, value in result.items() if key != "cpu_seconds"}
 
 
+def compare(programs: tuple[str, str], arguments: list[str], n_vms: int, rounds: int) -> bool:
+    """Prints one line, and returns true if the first program meets the target."""
+    runs = [[measure(program, arguments) for program in programs] for _ in range(rounds)]
+    seconds, old_seconds = (min(pair[i][0] for pair in runs) for i in (0, 1))
+    ratios = [new[0] / old[0] for new, old in runs]
+    is_equal = all(includes(new[1], old[1]) for new, old in runs)
+    print(f"{arguments[0]:8} {n_vms:3} VMs: {seconds:.2f} s instead of {old_seconds:.2f} s, ratio {seconds / old_seconds:.2f} "
+          f"({min(ratios):.2f} to {max(ratios):.2f} in single rounds), {'equal' if is_equal else 'DIFFERENT'} results", flush=True)
+    return seconds / old_seconds <= TARGET and is_equal
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("skein")
     parser.add_argument("baseline", help="the program skein of the other build")
+    parser.add_argument("--rounds", type=int, default=3, help="runs of each program for each figure (default: 3)")
+    parser.add_argument("--vms", type=int, nargs="+", default=[30, 900], help="numbers of VMs (default: 30 900)")
     args = parser.parse_args()
     status = 0
-    for n_vms in (30, 900):
+    for n_vms in args.vms:
         with tempfile.TemporaryDirectory() as trace:
             write_trace(pathlib.Path(trace), n_vms)
             for arguments in (["check", "--snapshot", f"{trace}/0000.json"], ["backtest", "--trace", trace]):
-                old_seconds, old_result = measure(args.baseline, arguments)
-                seconds, result = measure(args.skein, arguments)
-                ratio = seconds / old_seconds
-                is_equal = includes(result, old_result)
-                print(f"{arguments[0]:8} {n_vms:3} VMs: {seconds:.2f} s instead of {old_seconds:.2f} s, "
-                      f"ratio {ratio:.2f}, {'equal' if is_equal else 'DIFFERENT'} results", flush=True)
-                if ratio > TARGET or not is_equal:
+                if not compare((args.skein, args.baseline), arguments, n_vms, args.rounds):
                     status = 1
     return status
 
