@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "planner/core/constraints/lower.h"
-#include "planner/core/model/model_parser.h"
+#include "planner/core/model/model_sequence.h"
 #include "planner/trace/heat.h"
 #include "planner/trace/labels.h"
 #include "planner/trace/measured.h"
@@ -41,6 +41,7 @@ static int begin(struct trace **ret, const char *text, size_t len, const char *w
         return rc;
     struct trace *t = xcalloc(1, sizeof *t);
     t->base = base;
+    t->sequence = model_sequence_new();
     t->n_hosts = (int)json_array_size(json_object_get(base, "hosts"));
     t->n_vms = (int)json_array_size(json_object_get(base, "vms"));
     t->first_celsius_per_watt = xcalloc((size_t)t->n_hosts + 1, sizeof(double));
@@ -188,7 +189,8 @@ int trace_recorded_add(struct trace **t, const char *text, size_t len, const cha
 {
     _cleanup_(model_freep) struct model *m = NULL;
     const struct model_source source = {.text = text, .len = len, .needs_no_digest = true};
-    int rc = model_parse_shared(&source, NULL, &m, err);
+    int rc = *t != NULL ? model_sequence_parse((*t)->sequence, &source, &m, err)
+                        : model_parse_shared(&source, NULL, &m, err);
     if (rc < 0)
         return err_wrap(err, "%s", what);
     if (*t != NULL && m->taken_at <= (*t)->at[(*t)->n_samples - 1])

@@ -99,7 +99,7 @@ void past_write_vms(const struct replay *r, struct buf *out)
         return;
     int from = MAX(r->sample - (int)(VM_MS / get_step(r)), 0);
     const char *separator = "";
-    buf_adds(out, "\"vms\":{");
+    buf_adds(out, ",\"vms\":{");
     for (int v = 0; v < r->t->n_vms; v++) {
         if (r->vms[v].gone)
             continue;
@@ -107,5 +107,5 @@ void past_write_vms(const struct replay *r, struct buf *out)
         separator = ",";
         write_vm(r, v, from, out);
     }
-    buf_adds(out, "},");
+    buf_adds(out, "}");
 }

@@ -199,7 +199,7 @@ void fleet_end_due(struct replay *r);
 /* Keep what the hosts are like in this sample; put what was kept into the snapshot's history. */
 void past_note(struct replay *r);
 void past_put(const struct replay *r, json_t *history);
-/* Appends the history's member "vms" and a comma, unless the first snapshot's history holds. */
+/* Appends a comma and the history's member "vms", unless the first snapshot's history holds. */
 void past_write_vms(const struct replay *r, struct buf *out);
 
 /* Let time pass, counted as CloudSim does; take away the VMs that it takes for completed now. */

@@ -68,7 +68,12 @@ int replay_write_text(struct replay *r, struct buf *out, struct err *err)
 {
     _cleanup_json_ json_t *rest = json_copy(r->doc);
     const char *separator = "";
-    buf_adds(out, "{\"vms\":[");
+    buf_adds(out, "{\"history\":{"); /* in this place, the worker need not parse it */
+    if (write_rest(json_object_get(r->doc, "history"), out, err) < 0)
+        return -(int)err->code;
+    out->len--; /* the VMs come last, so that a search for another member need not skip them */
+    past_write_vms(r, out);
+    buf_adds(out, "},\"vms\":[");
     for (struct fleet_vm *vm = r->vms; vm < r->vms + r->t->n_vms; vm++) {
         if (vm->gone)
             continue;
@@ -77,11 +82,7 @@ int replay_write_text(struct replay *r, struct buf *out, struct err *err)
         if (write_vm(vm, out, err) < 0)
             return -(int)err->code;
     }
-    buf_adds(out, "],\"history\":{");
-    past_write_vms(r, out);
-    if (write_rest(json_object_get(r->doc, "history"), out, err) < 0)
-        return -(int)err->code;
-    buf_adds(out, ",");
+    buf_adds(out, "],");
     json_object_del(rest, "vms");
     json_object_del(rest, "history");
     return write_rest(rest, out, err);

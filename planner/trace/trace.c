@@ -1,6 +1,7 @@
 #include "planner/trace/trace.h"
 
 #include "planner/core/constraints/lower.h"
+#include "planner/core/model/model_sequence.h"
 #include "planner/trace/labels.h"
 #include "planner/trace/measured.h"
 #include "proto/json_read.h"
@@ -13,6 +14,7 @@ void trace_free(struct trace *t)
     json_decref(t->external);
     measured_free(t->measured);
     labels_free(t->labels);
+    model_sequence_free(t->sequence);
     free(t->at);
     free(t->used);
     free(t->memory_mib);

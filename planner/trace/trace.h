@@ -31,11 +31,12 @@ struct trace {
     uint8_t *ordered;
     /* The external values, with one item for each sample (recorded.c), or NULL. Owned. */
     json_t *external;
-    struct measured *measured;      /* see measured.h; owned, or NULL */
-    struct labels *labels;          /* see labels.h; owned, or NULL */
-    double *first_celsius_per_watt; /* [n_hosts] while recorded snapshots are added; owned */
-    bool empty_takes_off;           /* a host without VMs draws nothing and needs no waking */
-    bool cloudsim;                  /* replays count as CloudSim does (replay_cloudsim.c) */
+    struct measured *measured;       /* see measured.h; owned, or NULL */
+    struct labels *labels;           /* see labels.h; owned, or NULL */
+    struct model_sequence *sequence; /* parses further snapshots; owned, or NULL */
+    double *first_celsius_per_watt;  /* [n_hosts] while recorded snapshots are added; owned */
+    bool empty_takes_off;            /* a host without VMs draws nothing and needs no waking */
+    bool cloudsim;                   /* replays count as CloudSim does (replay_cloudsim.c) */
 };
 
 /* Returns the index into `used` and `memory_mib`. */

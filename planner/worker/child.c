@@ -13,8 +13,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "planner/core/model/model_parser.h"
-#include "planner/worker/api/policy.h"
+#include "planner/core/model/model_sequence.h"
+#include "planner/worker/api/policy_cache.h"
 #include "planner/worker/api/tzdata.h"
 #include "planner/worker/confine.h"
 #include "planner/worker/fork_server.h"
@@ -136,6 +136,7 @@ static void send_answer(const char *text, size_t len)
 /* The policies of one moment get the same snapshot, so it is parsed only once. */
 struct parsed_snapshot {
     struct buf text;
+    struct model_sequence *sequence;
     struct model *model; /* NULL if the text is invalid, which the evaluation then reports */
 };
 
@@ -143,9 +144,9 @@ static const struct model *parse_once(struct parsed_snapshot *last, const char *
 {
     if (last->text.len == len && memcmp(last->text.data, text, len) == 0)
         return last->model;
-    const struct model_source source = {.text = text, .len = len, .needs_no_digest = true};
+    const struct model_source source = {.text = text, .len = len, .is_from_replay = true};
     model_free(TAKE_PTR(last->model));
-    model_parse_shared(&source, NULL, &last->model, &(struct err){0});
+    model_sequence_parse(last->sequence, &source, &last->model, &(struct err){0});
     last->text.len = 0;
     buf_add(&last->text, text, len);
     return last->model;
@@ -165,8 +166,9 @@ static void receive(void *data, size_t len)
 
 static _Noreturn void serve_simulation(struct worker_request req, struct sandbox_clock *clock)
 {
-    struct parsed_snapshot last = {0};
+    struct parsed_snapshot last = {.sequence = model_sequence_new()};
     struct request_header *next = NULL;
+    policy_cache_enable();
     for (;;) {
         size_t n;
         if (req.task == WORKER_PLAN && req.snapshot_len > 0)

@@ -45,6 +45,20 @@ says "2.0" policy eval "${on[@]}" --at 2026-11-24T23:00:00Z -e 'c.hosts[1].age +
 fleet '.hosts[].observed_at = "2026-11-24T11:00:00Z"'
 says "abstains" policy eval "${on[@]}" --at 2026-11-24T23:00:00Z night_consolidation
 
+# ---- a policy that a simulation has loaded once begins each evaluation in the same state
+write 'local calls, large, drawn = 0, {}, math.random(1 << 30)
+for i = 1, 500 do large[i] = i end
+function P.plan(c)
+    calls, large[1] = calls + 1, large[1] + 1
+    for i = 1, 5000 do large[#large + 1] = tostring(i) end
+    c:note("seen", ("%d %d %d %d"):format(calls, large[1], #large, drawn ~ math.random(1 << 30)))
+    large = nil
+end'
+fleet .
+record 6 .
+backtest --notes
+is run '[.notes[].value | .[:8]] | join(",")' "1 2 5500"
+
 # ---- a backtest follows tags and rules, and no evaluation sees the one before
 fleet .
 write 'function P.allow(c, vm, host) return not (host.tags.retired or vm.tags.avoid == host.name) end'

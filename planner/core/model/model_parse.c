@@ -2,7 +2,8 @@
  * are resolved at the end (model_resolve.c), when every host and VM is known. */
 
 #include "planner/core/model/fields_value.h"
-#include "planner/core/model/model_parser.h"
+#include "planner/core/model/json_scan.h"
+#include "planner/core/model/model_sequence.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/model/write_budget.h"
 #include "proto/base/order.h"
@@ -40,7 +41,13 @@ static int add_vm(struct parser *p, const struct jnode *v, const struct where *w
     ARRAY_RESERVE(p->vms, p->cap_vms, p->n_vms + 1);
     struct raw_vm *raw = &p->vms[p->n_vms];
     raw->index = w->index;
-    int rc = fields_read_item(&p->c, &model_vm_shape, v, w, &raw->vm);
+    raw->vm = p->unknown_vm;
+    struct arena *arena = p->c.arena;
+    p->c.arena = p->vm_arena;
+    int rc = fields_read(&p->c, model_vm_shape.fields, v, w, &raw->vm);
+    if (rc == 0)
+        rc = model_vm_shape.finish(&p->c, w, &raw->vm);
+    p->c.arena = arena;
     if (rc < 0)
         return rc;
     p->n_vms++;
@@ -288,7 +295,24 @@ static int on_piece(void *ctx, const char *key, int index, const struct jnode *v
 static int read_text(struct parser *p, const char *text, size_t len)
 {
     const struct jread conf = {.streamed = streamed, .piece = on_piece, .ctx = p};
+    fields_init_item(&model_vm_shape, &p->unknown_vm);
     return jread_run(&conf, "snapshot", text, len, p->c.err);
+}
+
+/* The model keeps the history as canonical text, so one that a replay has written needs no parsing.
+ * It would take a fifth of the time. */
+static int read_replayed_text(struct parser *p, const char *text, size_t len)
+{
+    static const char prefix[] = "{\"history\":";
+    if (len < sizeof prefix || memcmp(text, prefix, strlen(prefix)) != 0)
+        return read_text(p, text, len);
+    const char *history = text + strlen(prefix), *end = json_scan_skip(history);
+    _cleanup_(buf_done) struct buf rest = {0};
+    p->m->history_json = arena_copy(p->c.arena, history, (size_t)(end - history));
+    buf_adds(&rest, prefix);
+    buf_adds(&rest, "null");
+    buf_add(&rest, end, len - (size_t)(end - text));
+    return read_text(p, rest.data, rest.len);
 }
 
 static int read_fleet(struct parser *p, const struct fleet_model *fleet)
@@ -469,11 +493,23 @@ static int parse_into(struct model *m, const struct model_source *source,
         p.c.strings = shared->strings;
     if (shared != NULL && shared->is_base)
         p.c.arena = shared->strings.arena;
-    int rc = source->fleet != NULL ? read_fleet(&p, source->fleet)
-                                   : read_text(&p, source->text, source->len);
+    p.vm_arena = p.c.arena;
+    if (source->sequence != NULL) {
+        p.c.strings = *model_sequence_get_strings(source->sequence);
+        p.vm_arena = p.c.strings.arena;
+    }
+    int rc;
+    if (source->fleet != NULL)
+        rc = read_fleet(&p, source->fleet);
+    else if (source->is_from_replay)
+        rc = read_replayed_text(&p, source->text, source->len);
+    else
+        rc = read_text(&p, source->text, source->len);
     if (shared != NULL)
         model_share(&p);
     p.c.arena = arena;
+    if (rc == 0 && source->sequence != NULL)
+        rc = model_sequence_complete(source->sequence, &p);
     if (rc == 0)
         rc = check_members(&p);
     if (rc == 0)
@@ -482,6 +518,10 @@ static int parse_into(struct model *m, const struct model_source *source,
         make_digest(&p);
     if (rc == 0)
         take_warnings(&p);
+    if (source->sequence != NULL) {
+        *model_sequence_get_strings(source->sequence) = p.c.strings;
+        p.c.strings = (struct intern){0};
+    }
     parser_done(&p);
     return rc;
 }

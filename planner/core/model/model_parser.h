@@ -31,10 +31,12 @@ struct parser {
     struct fields_ctx c; /* first: callbacks get it */
     struct model *m;
     struct model_shared *shared; /* or NULL */
+    struct arena *vm_arena;      /* for the parts of VMs */
     struct raw_host *hosts;
     size_t n_hosts, cap_hosts;
     struct raw_vm *vms;
     size_t n_vms, cap_vms;
+    struct model_vm unknown_vm; /* copying it is faster than setting each member */
     struct raw_rule *rules;
     size_t n_rules, cap_rules;
     struct raw_hold *flights, *reservations;
@@ -59,7 +61,9 @@ struct model_source {
     const struct fleet_model *fleet;
     const char *text;
     size_t len;
-    bool needs_no_digest; /* which takes a third of the time of parsing */
+    struct model_sequence *sequence; /* supplies the VMs that the text omits; or NULL */
+    bool needs_no_digest;            /* which takes a third of the time of parsing */
+    bool is_from_replay;             /* the text is valid JSON, and its history is canonical */
 };
 
 /* Like model_parse(). With `shared`, the model has no digest. */

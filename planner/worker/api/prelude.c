@@ -211,7 +211,7 @@ static void l_put_settings(lua_State *L, const struct policy *p, const char *nam
  */
 static int l_settings(lua_State *L)
 {
-    const struct policy *p = lua_touserdata(L, lua_upvalueindex(1));
+    const struct policy *p = sandbox_owner(L);
     const char *name = luaL_checkstring(L, 1);
     lua_newtable(L);
     l_put_settings(L, p, name);
@@ -232,7 +232,7 @@ static size_t line_length(const char *text, size_t len)
 /* log(text): kept with the answer. Returns false once there is no more room. */
 static int l_log(lua_State *L)
 {
-    struct policy *p = lua_touserdata(L, lua_upvalueindex(1));
+    struct policy *p = sandbox_owner(L);
     size_t len, at = 0;
     const char *s = luaL_checklstring(L, 1, &len);
     while (p->log != NULL && json_array_size(p->log) < POLICY_LOG_MAX) {
@@ -279,7 +279,7 @@ static int l_load_part(lua_State *L)
 /* load_module(name): compiles a module. A source that was never bundled has the shipped ones. */
 static int l_load_module(lua_State *L)
 {
-    const struct policy *p = lua_touserdata(L, lua_upvalueindex(1));
+    const struct policy *p = sandbox_owner(L);
     const char *wanted = luaL_checkstring(L, 1), *text = NULL;
     const struct bundle_file *module =
         FIND_BY_TEXT(p->files.modules, p->files.n_modules, name, wanted);
@@ -307,22 +307,15 @@ static int l_prelude(lua_State *L)
     struct policy *p = lua_touserdata(L, 3);
     lua_pushvalue(L, 1);
     lua_newtable(L);
-    static const luaL_Reg natives[] = {{"nearest", l_native_nearest},
-                                       {"freeze", l_native_freeze},
-                                       {"zone_offset", l_zone_offset},
-                                       {"check_hook", l_check_hook},
-                                       {"framed", l_native_framed},
-                                       {"kind", l_kind},
-                                       {"load_part", l_load_part},
-                                       {"seconds", l_native_seconds},
-                                       {"days", l_native_days},
-                                       {"windows", l_native_windows},
-                                       {NULL, NULL}};
+    static const luaL_Reg natives[] = {
+        {"nearest", l_native_nearest},  {"freeze", l_native_freeze},
+        {"zone_offset", l_zone_offset}, {"check_hook", l_check_hook},
+        {"framed", l_native_framed},    {"kind", l_kind},
+        {"load_part", l_load_part},     {"seconds", l_native_seconds},
+        {"days", l_native_days},        {"windows", l_native_windows},
+        {"settings", l_settings},       {"log", l_log},
+        {"load_module", l_load_module}, {NULL, NULL}};
     luaL_setfuncs(L, natives, 0);
-    static const luaL_Reg of_policy[] = {
-        {"settings", l_settings}, {"log", l_log}, {"load_module", l_load_module}, {NULL, NULL}};
-    lua_pushlightuserdata(L, p);
-    luaL_setfuncs(L, of_policy, 1);
     sandbox_push_globals(p->sb);
     lua_getfield(L, -1, "pairs");
     lua_setfield(L, -3, "pairs");
@@ -380,6 +373,7 @@ void policy_compile_prelude(void)
 int prelude_run(struct policy *p, struct err *err)
 {
     lua_State *L = sandbox_lua(p->sb);
+    sandbox_set_owner(p->sb, p);
     lua_pushcfunction(L, l_prelude);
     int rc =
         sandbox_load(p->sb, (const char *)prelude_lua, prelude_lua_len, SANDBOX_PRELUDE, true, err);

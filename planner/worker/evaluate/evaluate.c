@@ -6,6 +6,7 @@
 #include "planner/core/model/network.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/planner.h"
+#include "planner/worker/api/policy_cache.h"
 #include "planner/worker/evaluate/approval_groups.h"
 #include "planner/worker/evaluate/approval_rules.h"
 #include "planner/worker/evaluate/dense_hosts.h"
@@ -56,14 +57,21 @@ void evaluation_done(struct evaluation *e)
 
 /* ---- preparing */
 
+static struct sandbox_conf make_sandbox_conf(const struct worker_request *req,
+                                             struct sandbox_clock *clock, uint64_t seed,
+                                             struct sandbox_coverage *coverage)
+{
+    return (struct sandbox_conf){.memory_max = req->limits.lua_mib << 20,
+                                 .lua_ms = req->limits.lua_ms,
+                                 .seed = seed,
+                                 .clock = clock,
+                                 .coverage = coverage};
+}
+
 int evaluation_sandbox(const struct worker_request *req, struct sandbox_clock *clock, uint64_t seed,
                        struct sandbox_coverage *coverage, struct sandbox **ret, struct err *err)
 {
-    struct sandbox_conf conf = {.memory_max = req->limits.lua_mib << 20,
-                                .lua_ms = req->limits.lua_ms,
-                                .seed = seed,
-                                .clock = clock,
-                                .coverage = coverage};
+    const struct sandbox_conf conf = make_sandbox_conf(req, clock, seed, coverage);
     return sandbox_new(&conf, ret, err);
 }
 
@@ -128,11 +136,10 @@ int evaluation_load(struct evaluation *e, struct err *err)
     e->now = req->has_at ? req->at : e->model->taken_at;
     e->seed = req->has_seed ? req->seed : e->model->seed;
     rc = load_settings(e, err);
+    const struct sandbox_conf conf = make_sandbox_conf(req, e->clock, e->seed, e->coverage);
     if (rc == 0)
-        rc = evaluation_sandbox(req, e->clock, e->seed, e->coverage, &e->sandbox, err);
-    if (rc == 0)
-        rc = policy_load(&e->policy, e->sandbox, req->policy, req->policy_len, req->policy_name,
-                         e->settings, err);
+        rc = policy_open(&e->policy, &conf, req->policy, req->policy_len, req->policy_name,
+                         e->settings, &e->sandbox, err);
     if (rc == 0 && strcmp(e->policy.class, "thermal") == 0)
         evaluation_drop_holds_after_moves(e->model);
     if (rc == 0 && strcmp(e->policy.class, "optimise") == 0)

@@ -22,7 +22,19 @@ struct pool_slab {
 /* Precedes an allocation that is too large for a slab. */
 struct pool_block {
     alignas(max_align_t) struct pool_block *next;
-    struct pool_block **link; /* the pointer that leads to this block */
+    struct pool_block **link; /* the pointer that leads to this block; NULL: an image owns it */
+    size_t size;
+};
+
+struct pool_image {
+    struct pool pool;
+
+    struct saved_range {
+        void *at, *contents;
+        size_t size;
+    } * ranges;
+
+    size_t n_ranges, cap_ranges;
 };
 
 void pool_done(struct pool *p)
@@ -40,9 +52,47 @@ void pool_done(struct pool *p)
     *p = (struct pool){0};
 }
 
+static void save_range(struct pool_image *image, void *at, size_t size)
+{
+    ARRAY_APPEND(image->ranges, image->n_ranges, image->cap_ranges,
+                 (struct saved_range){at, xmemdup(at, size), size});
+}
+
+struct pool_image *pool_save(struct pool *p)
+{
+    struct pool_image *image = xcalloc(1, sizeof *image);
+    for (struct pool_slab *slab = TAKE_PTR(p->slabs); slab != NULL; slab = slab->next) {
+        char *end = (char *)slab + SLAB_BYTES, *used_end = end;
+        for (size_t i = 0; i < ARRAY_SIZE(p->end); i++)
+            if (p->end[i] == end)
+                used_end = p->at[i];
+        save_range(image, slab, (size_t)(used_end - (char *)slab));
+    }
+    for (struct pool_block *block = TAKE_PTR(p->blocks); block != NULL; block = block->next) {
+        block->link = NULL;
+        save_range(image, block, sizeof *block + block->size);
+    }
+    image->pool = *p;
+    return image;
+}
+
+void pool_restore(struct pool *p, const struct pool_image *image)
+{
+    pool_done(p);
+    *p = image->pool;
+    for (size_t i = 0; i < image->n_ranges; i++)
+        memcpy(image->ranges[i].at, image->ranges[i].contents, image->ranges[i].size);
+}
+
+static bool is_saved_block(const void *data)
+{
+    return ((const struct pool_block *)data - 1)->link == NULL;
+}
+
 static void link_block(struct pool *p, struct pool_block *block)
 {
-    *block = (struct pool_block){.next = p->blocks, .link = &p->blocks};
+    block->next = p->blocks;
+    block->link = &p->blocks;
     if (block->next != NULL)
         block->next->link = &block->next;
     p->blocks = block;
@@ -64,6 +114,7 @@ static void *resize_block(struct pool *p, void *old, size_t size)
     struct pool_block *block = old != NULL ? unlink_block(old) : NULL;
     struct pool_block *resized = realloc(block, sizeof *block + size);
     if (resized != NULL) {
+        resized->size = size;
         link_block(p, resized);
         return resized + 1;
     }
@@ -106,7 +157,8 @@ void pool_free(struct pool *p, void *old, size_t old_size)
     if (old == NULL)
         return;
     if (old_size > POOLED_MAX) {
-        free(unlink_block(old));
+        if (!is_saved_block(old))
+            free(unlink_block(old));
         return;
     }
     struct pool_free *f = old, **list = &p->free[class_of(pool_size(old_size))];
@@ -117,7 +169,7 @@ void pool_free(struct pool *p, void *old, size_t old_size)
 void *pool_realloc(struct pool *p, void *old, size_t old_size, size_t size)
 {
     bool was = old != NULL && old_size <= POOLED_MAX, is = size <= POOLED_MAX;
-    if (!is && !was)
+    if (!is && !was && (old == NULL || !is_saved_block(old)))
         return resize_block(p, old, size);
     if (was && is && pool_size(old_size) == pool_size(size))
         return old;

@@ -11,6 +11,8 @@
 #define POOL_MAX 1024 /* larger ones are malloc's */
 #define POOL_CLASSES (POOL_LINE / POOL_FINE - 1 + POOL_MAX / POOL_LINE)
 
+struct pool_image;
+
 struct pool {
     struct pool_free *free[POOL_CLASSES];
     struct pool_slab *slabs;
@@ -20,6 +22,12 @@ struct pool {
 
 /* Zeros are an empty pool. Everything of it ends with it. */
 void pool_done(struct pool *p);
+
+/* Copies the pool's contents. The image takes over the memory that is in use now, which therefore
+ * keeps its addresses and outlasts pool_done(). An image is never freed. */
+struct pool_image *pool_save(struct pool *p);
+/* Frees what was allocated since, and gives the image's memory its contents back. */
+void pool_restore(struct pool *p, const struct pool_image *image);
 
 /* A sanitizer watches malloc's memory only. */
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)

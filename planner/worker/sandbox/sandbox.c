@@ -34,6 +34,9 @@
 /* Instructions between two calls of the counting hook. */
 #define COUNT_EVERY 64
 
+/* A loaded policy takes about a tenth of this. */
+#define SAVED_BYTES_MAX ((size_t)2 << 20)
+
 #define PLACE_SIZE (LUA_IDSIZE + 16)
 #define FILE_SIZE 72 /* a policy's name, with ".lua" */
 
@@ -52,6 +55,16 @@ struct sandbox {
     char full_at[PLACE_SIZE]; /* where the last allocation was refused, or "" */
     int64_t counted;          /* instructions */
     int ref_globals, ref_backing;
+    uint64_t seed;
+    int64_t began_ns;          /* what a shared clock showed at first */
+    struct saved_state *saved; /* or NULL */
+};
+
+struct saved_state {
+    struct sandbox sandbox;
+    struct pool_image *memory;
+    int64_t used_ns;
+    bool is_in_use;
 };
 
 static struct sandbox *sandbox_of(lua_State *L)
@@ -281,9 +294,11 @@ int sandbox_new(const struct sandbox_conf *conf, struct sandbox **ret, struct er
     *sb = (struct sandbox){.memory_max = conf->memory_max,
                            .lua_ms = conf->lua_ms,
                            .clock = conf->clock,
-                           .coverage = conf->coverage};
+                           .coverage = conf->coverage,
+                           .seed = conf->seed};
     if (sb->clock == NULL)
         sb->clock = &sb->own_clock;
+    sb->began_ns = used_ns(sb);
     sb->L = lua_newstate(allocate, sb);
     if (sb->L == NULL)
         return err_set(err, ERR_NO_MEMORY, "not enough memory to start Lua");
@@ -311,7 +326,40 @@ void sandbox_free(struct sandbox *sb)
     /* The pool has all of the state's memory, and no object has a finalizer that frees anything
      * else. lua_close() would only take the time to free the objects one by one. */
     pool_done(&sb->pool);
-    free(sb);
+    if (sb->saved != NULL)
+        sb->saved->is_in_use = false;
+    else
+        free(sb);
+}
+
+bool sandbox_save(struct sandbox *sb)
+{
+    REQUIRE(sb->saved == NULL && running != sb);
+    if (sb->memory_used > SAVED_BYTES_MAX || sb->coverage != NULL || sb->expired)
+        return false;
+    sb->saved = xcalloc(1, sizeof *sb->saved);
+    sb->saved->memory = pool_save(&sb->pool);
+    sb->saved->sandbox = *sb;
+    sb->saved->used_ns = used_ns(sb) - sb->began_ns;
+    sb->saved->is_in_use = true;
+    return true;
+}
+
+bool sandbox_restore(struct sandbox *sb, const struct sandbox_conf *conf)
+{
+    struct saved_state *saved = sb->saved;
+    if (saved->is_in_use || conf->coverage != NULL)
+        return false;
+    if (conf->seed != sb->seed || conf->memory_max != sb->memory_max)
+        return false;
+    saved->is_in_use = true;
+    *sb = saved->sandbox;
+    pool_restore(&sb->pool, saved->memory);
+    sb->lua_ms = conf->lua_ms;
+    sb->clock = conf->clock != NULL ? conf->clock : &sb->own_clock;
+    sb->own_clock.used_ns = 0;
+    sb->clock->used_ns += saved->used_ns; /* the load counts against the limit, as in a cluster */
+    return true;
 }
 
 void sandbox_show_output(const struct sandbox *sb, const char *line)
@@ -328,6 +376,11 @@ lua_State *sandbox_lua(struct sandbox *sb)
 void sandbox_set_user(struct sandbox *sb, void *user)
 {
     sb->head.user = user;
+}
+
+void sandbox_set_owner(struct sandbox *sb, void *owner)
+{
+    sb->head.owner = owner;
 }
 
 void sandbox_push_globals(struct sandbox *sb)

@@ -63,6 +63,13 @@ int sandbox_new(const struct sandbox_conf *conf, struct sandbox **ret, struct er
 void sandbox_free(struct sandbox *sb); /* NULL is fine */
 DEFINE_CLEANUP(struct sandbox, sandbox_free)
 
+/* Saves the state of a sandbox in which no Lua runs. The sandbox then lasts as long as the process,
+ * and sandbox_free() only ends its present use. Returns false if it is too large, or observed. */
+bool sandbox_save(struct sandbox *sb);
+/* Returns a saved sandbox to the saved state, for another use. Returns false if it is in use, or if
+ * `conf` would have led to another state. */
+bool sandbox_restore(struct sandbox *sb, const struct sandbox_conf *conf);
+
 lua_State *sandbox_lua(struct sandbox *sb);
 
 /* Passes a line of output to the test that observes the sandbox, if there is one. */
@@ -71,9 +78,16 @@ void sandbox_show_output(const struct sandbox *sb, const char *line);
 /* What a C function called by Lua finds its own data by; NULL before it is set. Not owned. */
 struct sandbox_head {
     void *user;
+    void *owner; /* the loaded policy */
 };
 
 void sandbox_set_user(struct sandbox *sb, void *user);
+void sandbox_set_owner(struct sandbox *sb, void *owner);
+
+static inline void *sandbox_owner(lua_State *L)
+{
+    return (*(struct sandbox_head **)lua_getextraspace(L))->owner;
+}
 
 static inline void *sandbox_user(lua_State *L)
 {

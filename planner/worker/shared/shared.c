@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "planner/core/model/policy_traits.h"
+#include "planner/worker/api/policy_cache.h"
 #include "proto/canon.h"
 
 /* All questions to one policy together may take this multiple of the time limit for Lua. */
@@ -75,8 +76,8 @@ static int load_policy(struct shared *s, struct shared_policy *p, size_t len, js
     struct err *err = &p->failure;
     if (p != s->own)
         sandbox.clock = NULL;
-    if (sandbox_new(&sandbox, &p->sandbox, err) < 0 ||
-        policy_load(&p->policy, p->sandbox, p->source, len, p->file, settings, err) < 0 ||
+    if (policy_open(&p->policy, &sandbox, p->source, len, p->file, settings, &p->sandbox, err) <
+            0 ||
         policy_api_new(&p->policy, conf->model, conf->now, sandbox.seed, 0, &p->api, err) < 0)
         return -(int)err->code;
     memcpy(p->name, p->policy.name, sizeof p->name);
