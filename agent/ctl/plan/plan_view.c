@@ -224,8 +224,10 @@ static void add_action(struct table *t, const struct view *v, const json_t *acti
     const json_t *doc = v->doc;
     const char *type = text_or(action, "type", "?");
     char state[PLAN_ACTION_TEXT_SIZE];
-    bool migrate = strcmp(type, "migrate") == 0;
-    _cleanup_(freep) char *vm = xasprintf("  %s%s%s", migrate ? "" : type, migrate ? "" : " ",
+    /* Most actions are migrations. Only a draft, which shows no progress, has room to say so. */
+    bool is_bare =
+        strcmp(type, "migrate") == 0 && !text_is(text_or(doc, "state", "DRAFT"), "DRAFT");
+    _cleanup_(freep) char *vm = xasprintf("  %s%s%s", is_bare ? "" : type, is_bare ? "" : " ",
                                           text_or(action, "vm", text_or(action, "host", "?")));
     _cleanup_(freep) char *way = text_route(text_or(action, "from", "?"), text_to(action, "?"));
     const char *why = text_of(action, "reason");
