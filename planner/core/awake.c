@@ -115,8 +115,11 @@ static json_t *explain_vote(const struct model *m)
     int n_voters = 0;
     for (int h = 0; h < m->n_hosts; h++)
         n_voters += m->hosts[h].voter == TRI_YES;
-    if (n_voters > SLEEPING_RESERVE_VOTERS)
-        return awake_reason_advise(reason, "use fewer voters", ENABLE_COMMAND);
+    if (n_voters > SLEEPING_RESERVE_VOTERS) {
+        json_put_string(reason, "remedy", "run " ENABLE_COMMAND ", which reduces the voters");
+        json_put_string(reason, "command", ENABLE_COMMAND);
+        return reason;
+    }
     if (n_voters == m->n_hosts)
         return awake_reason_advise(reason, "let one voter sleep", ENABLE_COMMAND);
     return reason;

@@ -22,6 +22,18 @@
 #include "proto/json_read.h"
 #include "proto/plan_classes.h"
 
+/* The leader repeats the check before the standby, when it has heard from all hosts. */
+static int check_departure(const struct api_context *c, enum gate_verb verb,
+                           const struct view_host *h, struct err *err)
+{
+    if (h->capability == NULL || !view_reachable(h))
+        return 0;
+    _cleanup_(departures_done) struct departures d = departures_open(c->step, c->view, c->state);
+    int rc = departure_check(&d, h->name,
+                             verb == GATE_DRILL ? DEPARTURE_WAKE_TEST : DEPARTURE_STANDBY, err);
+    return rc == -ERR_STALE ? 0 : rc; /* the plan waits for the first check of a new BMC */
+}
+
 static int check_power(const struct api_context *c, enum gate_verb verb, const char *host,
                        struct err *err)
 {
@@ -35,21 +47,20 @@ static int check_power(const struct api_context *c, enum gate_verb verb, const c
                        "%s is a voter, and voters cannot enter standby without reserve=standby; "
                        "see: skein power enable --help",
                        host);
-    if (h != NULL && h->summary != NULL && h->summary->vms > 0)
-        return err_set(err, ERR_CONFLICT,
-                       "VMs run on %s, and only an empty host can enter standby; try: %s", host,
-                       SHELL("skein drain %s", host));
     if (h != NULL && h->capability != NULL && text_is(h->capability->power, "off"))
         return err_set(err, ERR_UNSUPPORTED,
                        "%s cannot enter standby: add its BMC with skein bmc add, or run: %s", host,
                        SHELL("skein power wake-on-lan %s", host));
-    /* The leader repeats the check before the standby, when it has heard from all hosts. */
-    if (h == NULL || h->capability == NULL || !view_reachable(h))
+    if (h == NULL)
         return 0;
-    _cleanup_(departures_done) struct departures d = departures_open(c->step, c->view, c->state);
-    int rc = departure_check(&d, host, verb == GATE_DRILL ? DEPARTURE_WAKE_TEST : DEPARTURE_STANDBY,
-                             err);
-    return rc == -ERR_STALE ? 0 : rc; /* the plan waits for the first check of a new BMC */
+    int rc = check_departure(c, verb, h, err);
+    if (rc < 0 && departure_host_stays_awake(c->state, h)) /* a drain would not help */
+        return rc;
+    if (h->summary != NULL && h->summary->vms > 0)
+        return err_set(err, ERR_CONFLICT,
+                       "VMs run on %s, and only an empty host can enter standby; try: %s", host,
+                       SHELL("skein drain %s", host));
+    return rc;
 }
 
 /* A disk's new place is on the VM's own host. */

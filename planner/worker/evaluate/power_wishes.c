@@ -1,11 +1,13 @@
 #include "planner/worker/evaluate/power_wishes.h"
 
+#include "planner/core/awake.h"
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/model/policy_traits.h"
 #include "planner/core/standby_bound.h"
 #include "planner/core/wake.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/unmet.h"
+#include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -23,21 +25,70 @@ static bool has_other_spare_voter(const struct model *m, int host)
     return false;
 }
 
-static const char *explain_no_standby(const struct evaluation *e, int host)
+/* Returns true if the host would be the voter that may sleep, once it has passed its wake test and
+ * all voters run. */
+static bool could_be_spare_voter(const struct model *m, int host)
 {
-    static const char *const causes[STANDBY_OBSTACLES] = {
-        [STANDBY_OUT_OF_SERVICE] = "it is not in service",
-        [STANDBY_VOTER] = "it is a voter",
-        [STANDBY_NOT_ALLOWED] = "its settings or duties forbid that; see skein power status",
-        [STANDBY_UNTESTED] = "it has not passed a wake test; run skein host drill for it",
-    };
-    enum standby_obstacle obstacle = standby_find_cause(e->model, &e->model->hosts[host]);
-    if (obstacle == STANDBY_VOTER && has_other_spare_voter(e->model, host))
-        return "only one voter may sleep, and that is another one";
-    const char *cause = causes[obstacle];
-    if (cause == NULL && wake_host_must_stay_up(e->model, host, e->now))
-        return "it has woken recently, or other work needs it";
-    return cause;
+    struct model woken = *m;
+    _cleanup_(freep) struct model_host *hosts =
+        xmemdup(m->hosts, (size_t)m->n_hosts * sizeof *m->hosts);
+    for (int h = 0; h < m->n_hosts; h++)
+        if (hosts[h].voter == TRI_YES && hosts[h].state == HOST_STANDBY)
+            hosts[h].state = HOST_UP;
+    if (hosts[host].can_wake != TRI_YES)
+        hosts[host].reserve_obstacle = NULL;
+    hosts[host].can_wake = TRI_YES;
+    woken.hosts = hosts;
+    return sleeping_reserve_find_spare_voter(&woken) == host;
+}
+
+static char *describe_lasting_obstacle(const struct model *m, int host)
+{
+    _cleanup_json_ json_t *reason = awake_find_obstacle(m, host);
+    const char *remedy = text_at(reason, "remedy");
+    return xasprintf("%s%s%s", text_of(reason, "message"), remedy != NULL ? "; " : "",
+                     or_empty(remedy));
+}
+
+/* Advises the wake test only if nothing else would keep the host up. */
+static char *explain_untested(const struct model *m, int host)
+{
+    const struct model_host *h = &m->hosts[host];
+    struct fit_refusal pin;
+    if (sleeping_reserve_host_has_pinned_vm(m, host, &pin))
+        return xstrdup(pin.message);
+    if (h->voter != TRI_YES)
+        return xstrdup("it has not passed a wake test; run: skein power enable");
+    if (h->has_standby_wish && !could_be_spare_voter(m, host))
+        return xstrdup("it is a voter, and the other hosts cannot do without it");
+    return xasprintf("it has not passed a wake test; run: %s, and then: skein power enable",
+                     SHELL("skein host tag %s standby=prefer", h->name));
+}
+
+/* Returns NULL if the host may enter standby. The caller frees the text. */
+static char *explain_no_standby(const struct evaluation *e, int host)
+{
+    const struct model *m = e->model;
+    switch (standby_find_cause(m, &m->hosts[host])) {
+    case STANDBY_OUT_OF_SERVICE:
+        return xstrdup("it is not in service");
+    case STANDBY_VOTER:
+        if (has_other_spare_voter(m, host))
+            return xstrdup("only one voter may sleep, and that is another one");
+        if (!sleeping_reserve_is_on(m))
+            return describe_lasting_obstacle(m, host);
+        return xstrdup("it is a voter");
+    case STANDBY_NOT_ALLOWED:
+        return describe_lasting_obstacle(m, host);
+    case STANDBY_UNTESTED:
+        return explain_untested(m, host);
+    case STANDBY_POSSIBLE:
+    case STANDBY_OBSTACLES:
+        break;
+    }
+    if (wake_host_must_stay_up(m, host, e->now))
+        return xstrdup("it has woken recently, or other work needs it");
+    return NULL;
 }
 
 static const char *explain_no_wake(const struct model *m, int host)
@@ -78,8 +129,8 @@ static bool add_host(struct wishes *w, int host, const struct api_power *request
                      text_of(kept, "policy"));
         return false;
     }
-    const char *obstacle =
-        request->wakes ? explain_no_wake(e->model, host) : explain_no_standby(e, host);
+    _cleanup_(freep) char *obstacle = request->wakes ? copy_or_null(explain_no_wake(e->model, host))
+                                                     : explain_no_standby(e, host);
     if (obstacle != NULL) {
         sandbox_text(w->remark, sizeof w->remark, "%s cannot %s, because %s", h->name, verb,
                      obstacle);
@@ -141,12 +192,8 @@ static int find_voter_to_exchange(const struct evaluation *e, int host)
         return MODEL_NONE;
     if (h->woken_at != QUANTITY_UNKNOWN && sat_sub(e->now, h->woken_at) < EXCHANGE_PAUSE_MS)
         return MODEL_NONE;
-    struct model woken = *m;
-    _cleanup_(freep) struct model_host *hosts =
-        xmemdup(m->hosts, (size_t)m->n_hosts * sizeof *m->hosts);
-    hosts[sleeper].state = HOST_UP;
-    woken.hosts = hosts;
-    return sleeping_reserve_find_spare_voter(&woken) == host ? sleeper : MODEL_NONE;
+    bool may_follow = m->hosts[host].can_wake == TRI_YES && could_be_spare_voter(m, host);
+    return may_follow ? sleeper : MODEL_NONE;
 }
 
 /* This runs after the hook plan, because a later call may want the sleeping voter to stay off. */
