@@ -52,7 +52,7 @@
 ---@field allow? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): any, ...: any decides whether the VM may run on the host, in every decision
 ---@field prefer? fun(c: skein.Context, vm: skein.Vm, host: skein.Host): any rates the host in points, or as "unknown", in every decision
 ---@field limits? fun(c: skein.Context): skein.Sum|skein.Sum[]|nil returns the sums that every decision keeps
----@field plan? fun(c: skein.Context) requests actions with `c:move`, `c:standby`, `c:wake`, `c:stop` and `c:start`
+---@field plan? fun(c: skein.Context) requests actions with `c:move`, `c:standby`, `c:wake`, `c:stop`, `c:start` and `c:run`
 ---@field trigger? fun(c: skein.Context): boolean, string?, string? returns whether to make a plan, the reason, and optionally a decision code such as "POSTPONED"
 ---@field sources? fun(c: skein.Context): skein.Host|skein.Host[]|skein.Hosts the hosts that VMs may leave (default: all)
 ---@field select? fun(c: skein.Context, host: skein.Host): skein.Vm|skein.Vm[]|skein.Vms the VMs that may leave this host (default: all)
@@ -205,7 +205,7 @@ function Context:wake(hosts, why, ...) end
 ---@return boolean # whether any of the VMs qualifies
 function Context:stop(vms, why, ...) end
 
----Like `stop`, but Skein never starts the VMs again, and keeps no room for them. VMs that this policy has stopped earlier qualify too.
+---Like `stop`, but `start` does not start the VMs again, and Skein keeps no room for them. VMs that this policy has stopped earlier qualify too.
 ---@param vms skein.Vm|skein.Vms|table a VM, or a list of VMs
 ---@param why? string a format for string.format
 ---@return boolean # whether any of the VMs qualifies
@@ -216,6 +216,12 @@ function Context:retire(vms, why, ...) end
 ---@param why? string a format for string.format
 ---@return boolean # whether any of the VMs qualifies
 function Context:start(vms, why, ...) end
+
+---Like `start`, but also starts VMs that a user or the guest has shut down, or that have never run. The tag `power_policy` of each VM must list the policy. A VM stays off while it is on hold, or if another policy has stopped it.
+---@param vms skein.Vm|skein.Vms|table a VM, or a list of VMs
+---@param why? string a format for string.format
+---@return boolean # whether any of the VMs qualifies
+function Context:run(vms, why, ...) end
 
 ---In `plan`, return true once the condition has held in every evaluation for this long. Call it in each evaluation. The timer survives a leader change, and begins again after a gap in the evaluations.
 ---@param subject skein.Vm|skein.Host|string each subject has its own timer

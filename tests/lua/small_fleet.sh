@@ -49,6 +49,53 @@ write 'function P.plan(c) c:standby("h2") c:standby("h3") end'
 fleet .
 replay p.lua ""
 
+# ---- a wake test is advised only for a host that could then sleep
+write 'function P.plan(c) c:standby("h2") end'
+fleet '.hosts[1].power.can_wake = false'
+says "skein host tag h2 standby=prefer, and then: skein power enable" policy eval --snapshot fleet.json p.lua
+for obstacle in '.vms[3].devices = [{type: "usb", migratable: false}]' '.hosts[0, 2].memory.total_mib = 12000 | .vms[0].host = "h2"' \
+    '.hosts[1].power.standby_allowed = false' '.limits.reserve = "awake"'; do
+    fleet ".hosts[1].power.can_wake = false | $obstacle"
+    replay p.lua ""
+    is run '.unmet[].text | startswith("h2 cannot enter standby") and (contains("wake test") | not)' true
+done
+
+# ---- c:run starts a VM that the policy has not stopped, and c:start says that it does not
+off='.vms[0] += {state: "stopped", tags: {power_policy: "p,other"}}'
+write 'function P.plan(c) c:start(c.stopped_vms) end'
+fleet "$off"
+replay p.lua ""
+is run '.unmet[].text | contains("c:run")' true
+write 'function P.plan(c) c:run(c:vm("vm1")) end'
+replay p.lua start:vm1
+fleet "$off"' | .vms[0].host = "h3"'
+replay p.lua "wake:h3 start:vm1"
+for obstacle in '.vms[0].tags = {}' '.vms[0].stopped_by = "other"' '.vms[0].hold_until = "2026-11-29T00:00:00Z"' \
+    '.vms[0].blockers = ["BACKUP: it has a local hold; wait"]' '.hosts[0].state = "draining"'; do
+    fleet "$off | $obstacle"
+    replay p.lua ""
+    is run '.unmet[].text | contains("vm1")' true
+done
+
+# ---- other VMs make room for one that must move, but not for a preference
+full='.hosts[0].memory.total_mib = 14000'
+write 'function P.allow(c, vm, host) return vm.name ~= "vm4" or host.name == "h1" end'
+fleet "$full"
+replay p.lua "h2 h1"
+fleet "$full"' | .vms[0, 1, 2].hold_until = "2026-11-29T00:00:00Z"'
+replay p.lua ""
+is run '.unmet[].text | contains("vm4 needs 4096 MiB")' true
+write 'function P.prefer(c, vm, host) return vm.name == "vm4" and host.name == "h1" end'
+fleet "$full"
+replay p.lua ""
+
+# ---- a preference that the policy's own allow overrules is no unmet wish
+write 'function P.prefer(c, vm, host) return vm.name == "vm4" and host.name == "h1" end
+function P.allow(c, vm, host) return host == vm.host end'
+fleet .
+replay p.lua ""
+is run '.unmet | length' 0
+
 # ---- a pool is relieved only until it is below its limit
 fleet '.hosts[0].storage[0].free_mib = 140000'
 replay "$policies/examples/pool_relief.lua" h2
@@ -66,5 +113,11 @@ replay recipes.lua h1
 fleet '.taken_at = "2026-11-28T00:00:00Z"
     | .vms[0] += {host: "h3", state: "stopped", stopped_by: "recipes", tags: {role: "batch", power_policy: "recipes"}}'
 replay recipes.lua "wake:h3 start:vm1"
+sed -n '/^-- file: nightly_job.lua/,/^return P/p' "$src/docs/how-to/write-policies.md" >nightly_job.lua
+job='.taken_at = "2026-11-28T00:30:00Z" | .vms[0] += {state: "stopped", tags: {power_policy: "nightly_job"}}'
+fleet "$job"
+replay nightly_job.lua start:vm1
+fleet "$job"' | .vms[0].stopped_at = "2026-11-28T00:20:00Z"'
+replay nightly_job.lua ""
 
 exit "$failed"

@@ -16,6 +16,7 @@
 
 static const char policy_body[] =
     "    api = 2,\n"
+    "    copy_storage = true, -- also move VMs with local disks\n"
     "    params = { most = { type = \"integer\", default = 40, doc = \"VMs per host\" } },\n"
     "}\n"
     "\n"

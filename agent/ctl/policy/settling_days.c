@@ -20,6 +20,7 @@ static const struct part {
     {"c:wake", "plan never called c:wake for a host"},
     {"c:stop", "plan never called c:stop for a VM"},
     {"c:start", "plan never called c:start for a VM"},
+    {"c:run", "plan never called c:run for a VM"},
 };
 
 static bool mentions(const struct backtest_policy *p, const char *word)

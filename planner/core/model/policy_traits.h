@@ -2,7 +2,8 @@
  *
  * The leader records a version's hooks when it is activated. A search of the source stands in if
  * there is no record: until that is committed, for a version that does not load, and in a cluster
- * or a snapshot of version 0.7. It errs towards a trait that the policy lacks, which costs time. */
+ * or a snapshot of version 0.7. It errs towards a trait that the policy lacks, which costs time.
+ * Assuming every trait instead would let a policy that does not load refuse all migrations. */
 #ifndef SKEIN_PLANNER_CORE_MODEL_POLICY_TRAITS_H
 #define SKEIN_PLANNER_CORE_MODEL_POLICY_TRAITS_H
 

@@ -71,10 +71,11 @@ struct api_power {
     const char *unknown_host, *why; /* may be empty */
 };
 
-/* A call of c:stop(), c:retire() or c:start(). */
+/* A call of c:stop(), c:retire(), c:start() or c:run(). */
 struct api_vm_power {
     bool starts;
-    bool is_final; /* c:retire() */
+    bool is_final;   /* c:retire() */
+    bool starts_any; /* c:run() */
     const int *vms;
     size_t n_vms;
     const char *why; /* may be empty */

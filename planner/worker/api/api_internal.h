@@ -192,6 +192,7 @@ int l_request_standby(lua_State *L);
 int l_request_wake(lua_State *L);
 int l_request_stop(lua_State *L);
 int l_request_retire(lua_State *L);
+int l_request_run(lua_State *L);
 int l_request_start(lua_State *L);
 int l_announce(lua_State *L);
 lua_Number l_seconds(lua_State *L, struct api *a, int idx); /* of a number or a duration */

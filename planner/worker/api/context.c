@@ -388,6 +388,7 @@ static void l_new_context(struct api *a, int view)
     l_add_method(a, "stop", l_request_stop);
     l_add_method(a, "retire", l_request_retire);
     l_add_method(a, "start", l_request_start);
+    l_add_method(a, "run", l_request_run);
     l_put_text(L, "goal", a->goal);
     l_add_method(a, "history", l_history);
     l_put_text(L, "why", a->why != NULL ? a->why : "policy");

@@ -324,7 +324,8 @@ static void l_take_vms(lua_State *L, int idx, const char *verb, struct api_vm_po
 }
 
 /* (c, vms, why, ...) */
-static int l_request_vm_power(lua_State *L, const char *verb, struct api_vm_power request)
+static int l_request_vm_power(lua_State *L, const char *verb, enum policy_effect effect,
+                              struct api_vm_power request)
 {
     struct api *a = api_of(L);
     char why[FIT_TEXT_MAX] = "";
@@ -339,24 +340,32 @@ static int l_request_vm_power(lua_State *L, const char *verb, struct api_vm_powe
     l_take_reason(L, a->policy, 3, why);
     l_take_vms(L, 2, verb, &request);
     if (request.n_vms > 0)
-        a->policy->has_had_effect[request.starts ? POLICY_EFFECT_START : POLICY_EFFECT_STOP] = true;
+        a->policy->has_had_effect[effect] = true;
     lua_pushboolean(L, a->mover->vm_power(a->mover->ctx, &request));
     return 1;
 }
 
 int l_request_stop(lua_State *L)
 {
-    return l_request_vm_power(L, "stop", (struct api_vm_power){0});
+    return l_request_vm_power(L, "stop", POLICY_EFFECT_STOP, (struct api_vm_power){0});
 }
 
 int l_request_retire(lua_State *L)
 {
-    return l_request_vm_power(L, "retire", (struct api_vm_power){.is_final = true});
+    return l_request_vm_power(L, "retire", POLICY_EFFECT_STOP,
+                              (struct api_vm_power){.is_final = true});
 }
 
 int l_request_start(lua_State *L)
 {
-    return l_request_vm_power(L, "start", (struct api_vm_power){.starts = true});
+    return l_request_vm_power(L, "start", POLICY_EFFECT_START,
+                              (struct api_vm_power){.starts = true});
+}
+
+int l_request_run(lua_State *L)
+{
+    return l_request_vm_power(L, "run", POLICY_EFFECT_RUN,
+                              (struct api_vm_power){.starts = true, .starts_any = true});
 }
 
 /* (c, vm, time) */

@@ -458,7 +458,8 @@ const char *const api_context_fields[] = {"now",         "taken_at",
                                           "stop",        "start",
                                           "during",      "next_window",
                                           "announce",    "retire",
-                                          "sustained",   NULL};
+                                          "sustained",   "run",
+                                          NULL};
 
 static const char *const *const class_fields[] = {NULL, api_host_fields, api_vm_fields,
                                                   api_context_fields};

@@ -53,7 +53,8 @@ struct hook_health {
     X(STANDBY, "c:standby")                                                                        \
     X(WAKE, "c:wake")                                                                              \
     X(STOP, "c:stop")                                                                              \
-    X(START, "c:start")
+    X(START, "c:start")                                                                            \
+    X(RUN, "c:run")
 
 enum policy_effect {
 

@@ -124,7 +124,8 @@ void effects_find_idle_hooks(const struct evaluation *e, json_t *warnings)
     else if (p->guards && !p->has[HOOK_FILTER] && !p->has[HOOK_RULES] && o->n_plus <= 0)
         effects_say(warnings, "%s: guards = true has no effect without filter or rules", p->file);
     bool requests = mentions(e, ":move") || mentions(e, ":standby") || mentions(e, ":wake") ||
-                    mentions(e, ":stop") || mentions(e, ":start") || mentions(e, ":retire");
+                    mentions(e, ":stop") || mentions(e, ":start") || mentions(e, ":retire") ||
+                    mentions(e, ":run");
     if (p->has[HOOK_PLAN] && !requests && !mentions(e, "memory") && !mentions(e, "print") &&
         !mentions(e, ":note"))
         effects_say(warnings,

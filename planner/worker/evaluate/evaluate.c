@@ -207,6 +207,12 @@ static bool may_make_room(const struct evaluation *e, int vm)
            side_effects_check_networks(e->model, v, NULL) == FIT_OK;
 }
 
+void evaluation_let_vms_make_room(struct evaluation *e)
+{
+    for (int v = 0; v < e->model->n_vms; v++)
+        e->candidate[v] = e->candidate[v] || may_make_room(e, v);
+}
+
 static int take_objective(struct evaluation *e, struct err *err)
 {
     int rc = hook_objective(&e->hooks, &e->objective, err);
@@ -215,8 +221,8 @@ static int take_objective(struct evaluation *e, struct err *err)
         limits->total = MIN(limits->total, e->objective.at_once);
         limits->drain_concurrency = MIN(limits->drain_concurrency, e->objective.at_once);
     }
-    for (int v = 0; rc == 0 && e->objective.make_room && v < e->model->n_vms; v++)
-        e->candidate[v] = e->candidate[v] || may_make_room(e, v);
+    if (rc == 0 && e->objective.make_room)
+        evaluation_let_vms_make_room(e);
     for (int v = 0; rc == 0 && e->objective.among != NULL && v < e->model->n_vms; v++)
         e->candidate[v] = e->candidate[v] && e->objective.among[e->model->vms[v].host];
     if (e->objective.is_emergency)

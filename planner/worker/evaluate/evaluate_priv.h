@@ -15,6 +15,8 @@ void verdict_refuse(struct planner_verdict *ret, enum fit_code code, const char 
 
 /* Allocates the lists of sources, candidates and refusals, all of them empty. */
 void evaluation_allocate_sources(struct evaluation *e);
+/* Adds the VMs of the hosts that are no sources to the candidates. */
+void evaluation_let_vms_make_room(struct evaluation *e);
 
 /* Returns how the next search treats the hooks of all policies. */
 struct shared_terms evaluation_shared_terms(const struct evaluation *e);

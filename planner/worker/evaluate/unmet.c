@@ -88,6 +88,12 @@ void unmet_complete(struct evaluation *e)
     /* The policy or the minimum gain has declined the migrations. */
     if (e->decision == DECISION_DECLINED || e->none_moves)
         return;
-    if (!only_improves(e) && e->unmet == NULL)
+    if (only_improves(e) || e->unmet != NULL)
+        return;
+    const struct planner_refusal *veto =
+        FIND_BY_VALUE(r->refusals, r->n_refusals, why.code, FIT_POLICY);
+    if (veto != NULL && strstr(r->reason, veto->why.message) == NULL)
+        unmet_add(e, "trigger", "%s; %s", r->reason, veto->why.message);
+    else
         unmet_add(e, "trigger", "%s", r->reason);
 }

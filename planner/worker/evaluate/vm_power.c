@@ -78,7 +78,7 @@ static enum fit_code check_vm(const struct evaluation *e, int v, struct fit_refu
     return vm_power_check(e->model, v, e->req->power, ret);
 }
 
-/* ---- c:stop(), c:retire() and c:start() ---- */
+/* ---- c:stop(), c:retire(), c:start() and c:run() ---- */
 
 static void mark_vm(const struct evaluation *e, bool **marks, int v)
 {
@@ -90,6 +90,30 @@ static void mark_vm(const struct evaluation *e, bool **marks, int v)
 static bool is_retired(const struct evaluation *e, int v)
 {
     return e->objective.retire != NULL && e->objective.retire[v];
+}
+
+/* For a VM that this policy has not stopped: returns true if the request may start it. */
+static bool may_take_over(struct wishes *w, int v, const struct api_vm_power *request)
+{
+    struct evaluation *e = w->e;
+    const struct model_vm *vm = &e->model->vms[v];
+    const struct model_host *host = &e->model->hosts[vm->host];
+    bool is_tagged = power_policies_allow(model_tag(&vm->tags, TAG_POWER_POLICY), e->policy.name);
+    struct fit_refusal why;
+    if (vm->stopped_by != NULL)
+        fit_refuse(&why, FIT_POLICY, "policy %s has stopped it", vm->stopped_by);
+    else if (!request->starts_any)
+        fit_refuse(&why, FIT_POLICY, "this policy has not stopped it; c:run also starts such a VM");
+    else if (host->state == HOST_DRAINING || host->state == HOST_MAINTENANCE)
+        fit_refuse(&why, FIT_SOURCE_STATE, "%s is out of service", host->name);
+    else if (vm_power_check_hold(vm, e->now, &why) == FIT_OK)
+        return true;
+    sandbox_text(w->remark, sizeof w->remark, "%s stays shut off, because %s", vm_label(vm),
+                 why.message);
+    /* c:start is often given all stopped VMs, including those of other policies. */
+    if (request->starts_any || (is_tagged && vm->stopped_by == NULL))
+        unmet_add(e, vm->id, "%s", w->remark);
+    return false;
 }
 
 static bool add_vm(struct wishes *w, int v, const struct api_vm_power *request)
@@ -105,11 +129,9 @@ static bool add_vm(struct wishes *w, int v, const struct api_vm_power *request)
         return text_is(vm->stopped_by, e->policy.name);
     if (vm->state != (request->starts ? VM_STOPPED : VM_RUNNING))
         return false;
-    if (request->starts && !text_is(vm->stopped_by, e->policy.name)) {
-        sandbox_text(w->remark, sizeof w->remark,
-                     "%s stays shut off, because this policy has not stopped it", vm_label(vm));
+    bool is_foreign = request->starts && !text_is(vm->stopped_by, e->policy.name);
+    if (is_foreign && !may_take_over(w, v, request))
         return false;
-    }
     mark_vm(e, request->starts ? &e->objective.start : &e->objective.stop, v);
     free(w->vm_power_why[v]);
     w->vm_power_why[v] = xasprintf(

@@ -229,7 +229,11 @@ static void explain_preference(struct wishes *w, int vm, const bool *hosts)
     struct fit_refusal why;
     while (!hosts[pair.host])
         pair.host++;
-    if (lower_explain(w->solve.l, w->solve.s, vm, pair.host, NULL, &why) != FIT_OK)
+    struct shared_objections objections;
+    shared_objects(w->e->shared, vm, pair.host, &objections);
+    if (objections.is_own)
+        pair.verdict = objections.first;
+    else if (lower_explain(w->solve.l, w->solve.s, vm, pair.host, NULL, &why) != FIT_OK)
         verdict_refuse(&pair.verdict, why.code, why.message);
     else if (!policies_refuse(w, vm, pair.host, &pair.verdict) &&
              block_harm(w, vm, pair.host, FITNESS_FIT, &pair.verdict) != UNFIT)
@@ -237,7 +241,8 @@ static void explain_preference(struct wishes *w, int vm, const bool *hosts)
     evaluation_refuse(w->e, &pair);
     sandbox_text(w->remark, sizeof w->remark, "%s cannot move to its preferred host %s: %s",
                  vm_label(&m->vms[vm]), m->hosts[pair.host].name, pair.verdict.message);
-    unmet_add(w->e, m->vms[vm].id, "%s", w->remark);
+    if (!objections.is_own) /* the policy's own allow and limits are meant to win */
+        unmet_add(w->e, m->vms[vm].id, "%s", w->remark);
 }
 
 int wishes_add(struct wishes *w, int vm, const bool *hosts, enum wish_strength strength,
@@ -418,7 +423,7 @@ void wishes_judge(const struct wishes *w, int vm, int host, struct planner_verdi
 {
     const struct wish *wish = w->of[vm];
     *ret = (struct planner_verdict){0};
-    if (w->is_power_only)
+    if (w->is_power_only || (wish == NULL && w->makes_room))
         return;
     if (wish == NULL || (wish->hosts != NULL && !wish->hosts[host]))
         verdict_refuse(ret, FIT_NOT_DESTINATION, "the policy does not offer this host to the VM");
@@ -447,11 +452,35 @@ static int plan_moves(struct wishes *w, struct err *err)
     return has_other_choices ? evaluation_plan(e, err) : 0;
 }
 
+/* If nothing else can move, other VMs make room for one that violates allow or limits. Without a
+ * success, the first result stays, because its refusals name the obstacle. */
+static int plan_with_room(struct wishes *w, struct err *err)
+{
+    struct evaluation *e = w->e;
+    if (e->result->n_actions > 0 || e->none_moves || e->limited)
+        return 0;
+    if (wishes_find_stranded_vm(w) == MODEL_NONE)
+        return 0;
+    _cleanup_(planner_result_freep) struct planner_result *stuck = TAKE_PTR(e->result);
+    w->makes_room = true;
+    evaluation_let_vms_make_room(e);
+    int rc = evaluation_plan(e, err);
+    for (int i = 0; rc == 0 && i < e->result->n_actions; i++)
+        if (is_move(&e->result->actions[i]) && w->of[e->result->actions[i].vm] != NULL)
+            return 0;
+    w->makes_room = false;
+    planner_result_free(e->result);
+    e->result = TAKE_PTR(stuck);
+    return rc;
+}
+
 int wishes_plan(struct evaluation *e, struct err *err)
 {
     struct wishes *w = e->wishes;
-    if (w->n_wishes > 0 && !w->is_power_only && plan_moves(w, err) < 0)
-        return -(int)err->code;
+    if (w->n_wishes > 0 && !w->is_power_only) {
+        if (plan_moves(w, err) < 0 || plan_with_room(w, err) < 0)
+            return -(int)err->code;
+    }
     if (e->result != NULL && w->is_out_of_time)
         e->result->stopped_by = "clock";
     return power_wishes_plan(w, err);
@@ -461,5 +490,5 @@ const char *wishes_explain_move(const struct wishes *w, int vm)
 {
     if (w->is_power_only)
         return or_empty(w->power_why[w->e->model->vms[vm].host]);
-    return w->of[vm]->why;
+    return w->of[vm] != NULL ? w->of[vm]->why : "it makes room for a VM that must move";
 }

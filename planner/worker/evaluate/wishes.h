@@ -44,6 +44,7 @@ struct wishes {
     char **vm_power_why; /* [n_vms] why the VM should shut down or start, or NULL */
     json_t *next_stops, *next_starts; /* {UUID: ms} from c:announce(), or NULL */
     bool is_power_only;               /* the search serves only those requests (power_wishes.h) */
+    bool makes_room;                  /* VMs without a wish may move out of the way */
     bool has_misplaced_vms;           /* a VM is on a refused host, or a sum is above its limit */
     bool is_out_of_time;              /* the preferences of some VMs were not examined */
     bool has_enough_standby;          /* c:standby() names all hosts, and one is in standby */

@@ -1,12 +1,15 @@
-/* wake.c - plans the leader's own wake-ups, which involve no policy and no guard.
+/* wake.c - plans the leader's own wake-ups, which no policy has to request.
  *
  * For saturated hosts, the planner searches for a relief, so that sizes, storage, networks and
- * placement rules decide which hosts can help. The plan keeps only the wake-ups of that relief. */
+ * placement rules decide which hosts can help. So does the hook allow, which would bind that
+ * relief, but a policy that fails prevents no wake-up. The plan keeps only the wake-ups. */
 #include "planner/core/wake.h"
 #include "planner/core/constraints/lower.h"
 #include "planner/core/model/fitness.h"
 #include "planner/core/model/thermal_model.h"
+#include "planner/core/model/traits.h"
 #include "planner/core/planner.h"
+#include "planner/worker/evaluate/evaluate.h"
 #include "planner/worker/plan/planning_priv.h"
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
@@ -23,6 +26,33 @@ static milli estimate_room(const struct model_host *host)
     milli room =
         known_or_zero(host->cores) * FILLED_PERCENT / 100 - known_or_zero(host->used_cores);
     return MAX(room, (milli)0);
+}
+
+/* A host in standby has no measurements, so a refusal that may depend on them, or on its state,
+ * could end with the wake-up. */
+static bool would_outlast_wake_up(const struct shared_policy *p, const struct model_host *host)
+{
+    _cleanup_json_ json_t *of_hosts = json_object(), *of_vms = json_object();
+    api_add_reads(p->api, of_hosts, of_vms);
+    return json_object_get(of_hosts, "state") == NULL && traits_host_class(host, of_hosts) != 0;
+}
+
+static void judge_by_allow(void *shared, int vm, int host, struct planner_verdict *ret)
+{
+    struct shared *s = shared;
+    const struct model *m = s->conf.model;
+    for (struct shared_policy *p = s->policies; p != NULL; p = p->next) {
+        if (p->api == NULL || !p->policy.has[HOOK_ALLOW])
+            continue;
+        if (!policy_in_scope(&p->policy, &m->vms[vm]) || !shared_count_question(s, p))
+            continue;
+        api_lift(p->api, vm);
+        if (hook_allow(&p->hooks, vm, host, ret, &(struct err){0}) < 0)
+            continue;
+        if (ret->reject && would_outlast_wake_up(p, &m->hosts[host]))
+            return;
+    }
+    *ret = (struct planner_verdict){0};
 }
 
 /* Searches for a relief that may wake the candidates. Marks the hosts that it wakes in `wake`, and
@@ -63,7 +93,14 @@ static int choose_for_relief(const struct planning *p, struct model *m, const js
     _cleanup_(freep) bool *may_move = xcalloc((size_t)m->n_vms + 1, sizeof *may_move);
     for (int v = 0; v < m->n_vms; v++)
         may_move[v] = m->vms[v].host != MODEL_NONE && relief[m->vms[v].host] > 0;
+    struct shared_conf conf = evaluation_shared_conf(p->task, p->model, WHY_POLICY);
+    conf.goal = planner_mode_name(PLANNER_RELIEVE);
+    _cleanup_(shared_freep) struct shared *shared = evaluation_new_shared_from(&conf);
     const struct planner_problem problem = {.model = m,
+                                            .judge =
+                                                shared->policies != NULL ? judge_by_allow : NULL,
+                                            .judge_ctx = shared,
+                                            .judge_only_filters = true,
                                             .mode = PLANNER_RELIEVE,
                                             .now = planning_get_time(p),
                                             .job_class = "optimise",

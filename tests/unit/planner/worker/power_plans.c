@@ -105,6 +105,39 @@ static void a_warm_host_does_not_replace_a_wake_up(void **state _unused_)
     }
 }
 
+static bool wakes_despite(const char *body)
+{
+    _cleanup_json_ json_t *snapshot = make_snapshot(), *answer = NULL;
+    _cleanup_json_ json_t *doc = json_pack("{s:s, s:s, s:[s], s:[s]}", "kind", "wake", "reason",
+                                           "test", "saturated", "a", "hosts", "b");
+    add_host(snapshot, make_host("a", "up", 64, "ceph"), 4, 4000);
+    add_host(snapshot, make_host("b", "standby", 64, "ceph"), 0, 0);
+    json_t *source = json_sprintf(
+        "local P = policy { name = 'p', api = 2 } function P.allow(c, vm, host) %s end", body);
+    json_object_set_new(snapshot, "guards",
+                        json_pack("[{s:s, s:o}]", "name", "p", "source", source));
+    _cleanup_(freep) char *text = json_dumps(snapshot, 0);
+    _cleanup_(model_freep) struct model *m = NULL;
+    struct worker_request task = {.policy = "", .policy_name = "wake", .power = true};
+    struct plan_request request;
+    struct err err;
+    worker_limits_default(&task.limits);
+    assert_ok(model_parse(text, strlen(text), &m, &err), &err);
+    assert_ok(plan_request_parse(doc, &request, &err), &err);
+    assert_ok(planning_handle_request(&(struct planning){&request, &task, m, NULL}, &answer, &err),
+              &err);
+    return json_array_size(json_at(answer, "body.steps")) > 0;
+}
+
+static void only_a_lasting_refusal_keeps_a_host_in_standby(void **state _unused_)
+{
+    assert_false(wakes_despite("return host.name ~= 'b' or c:during('07-22')"));
+    assert_true(wakes_despite("return host.name ~= 'b' or c:during('22-07')"));
+    assert_true(wakes_despite("return host.external.healthy == 1"));
+    assert_true(wakes_despite("return host.state == 'up'"));
+    assert_true(wakes_despite("error('broken')"));
+}
+
 static void a_named_host_wakes_without_load(void **state _unused_)
 {
     assert_wakes("'hosts': ['a', 'b']", "b");
@@ -156,6 +189,7 @@ int main(void)
         cmocka_unit_test(a_host_wakes_only_if_it_can_take_the_vms),
         cmocka_unit_test(an_unreliable_host_is_the_last_resort),
         cmocka_unit_test(a_warm_host_does_not_replace_a_wake_up),
+        cmocka_unit_test(only_a_lasting_refusal_keeps_a_host_in_standby),
         cmocka_unit_test(a_named_host_wakes_without_load),
         cmocka_unit_test(a_dense_host_is_emptied_by_several_concurrent_plans),
     };
