@@ -1,9 +1,9 @@
 #!/usr/bin/env -S python3 -B
 """Compare the CPU time of `skein policy check` and of a day's backtest with that of another build.
 
-Both programs run in turn on the same three hosts, with 30 and with 900 VMs. Other load only adds CPU time, so the fastest
-run of each counts. The exit status is 1 if their results differ, or if the first program needs more than a third of the
-other's CPU time.
+Both programs run in turn on the same three hosts, with 30 and with 900 VMs. Other load only adds CPU time, so the
+fastest run of each counts. The exit status is 1 if their results differ, or if the first program needs more than a
+third of the other's CPU time.
 """
 import argparse
 import datetime
@@ -84,8 +84,9 @@ def compare(programs: tuple[str, str], arguments: list[str], n_vms: int, rounds:
     seconds, old_seconds = (min(pair[i][0] for pair in runs) for i in (0, 1))
     ratios = [new[0] / old[0] for new, old in runs]
     is_equal = all(includes(new[1], old[1]) for new, old in runs)
-    print(f"{arguments[0]:8} {n_vms:3} VMs: {seconds:.2f} s instead of {old_seconds:.2f} s, ratio {seconds / old_seconds:.2f} "
-          f"({min(ratios):.2f} to {max(ratios):.2f} in single rounds), {'equal' if is_equal else 'DIFFERENT'} results", flush=True)
+    print(f"{arguments[0]:8} {n_vms:3} VMs: {seconds:.2f} s instead of {old_seconds:.2f} s, "
+          f"ratio {seconds / old_seconds:.2f} ({min(ratios):.2f} to {max(ratios):.2f} in single rounds), "
+          f"{'equal' if is_equal else 'DIFFERENT'} results", flush=True)
     return seconds / old_seconds <= TARGET and is_equal
 
 
