@@ -1,5 +1,7 @@
 #include "agent/core/api/request_check.h"
 
+#include <strings.h>
+
 #include "agent/core/findings/defined_twice.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/model/fleet.h"
@@ -7,6 +9,7 @@
 #include "agent/core/model/snapshot.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/orders/storage.h"
+#include "agent/core/orders/tags.h"
 #include "agent/core/plan/shared_limits.h"
 #include "agent/core/planning/departure.h"
 #include "agent/core/sites/site_mapping.h"
@@ -21,6 +24,8 @@
 #include "proto/canon.h"
 #include "proto/json_read.h"
 #include "proto/plan_classes.h"
+
+#define LOCAL_DISKS_TAG "ha.local-disks"
 
 /* The leader repeats the check before the standby, when it has heard from all hosts. */
 static int check_departure(const struct api_context *c, enum gate_verb verb,
@@ -63,8 +68,29 @@ static int check_power(const struct api_context *c, enum gate_verb verb, const c
     return rc;
 }
 
+/* A VM with a writable disk on local storage cannot restart on another host. */
+static int check_keeps_protection(const struct api_context *c, const Skein__VmDetail *vm,
+                                  const struct migration_choice *how, const Skein__Pool *pool,
+                                  struct err *err)
+{
+    const Skein__VmRecord *record = ha_vm(state_ha(c->state), vm->uuid);
+    if (pool->shared || record == NULL || !record->protect)
+        return 0;
+    const char *accepts = tags_get_effective(state_settings(c->state), TAG_VM, vm->uuid, vm->tags,
+                                             vm->n_tags, LOCAL_DISKS_TAG);
+    if (accepts != NULL && (strcasecmp(accepts, "yes") == 0 || strcasecmp(accepts, "true") == 0))
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "VM %s would lose its protection, because pool %s is not shared; choose a "
+                   "shared pool, or first run: %s",
+                   record->name, how->pool,
+                   SHELL("skein vm tag %s " LOCAL_DISKS_TAG "=yes",
+                         shell_choose_vm_name_or_uuid(record->name, record->uuid)));
+}
+
 /* A disk's new place is on the VM's own host. */
-static int check_copy(const struct gate_vote *vote, const struct migration_choice *how,
+static int check_copy(const struct api_context *c, const struct gate_vote *vote,
+                      const Skein__VmDetail *vm, const struct migration_choice *how,
                       const struct view_host *at, struct err *err)
 {
     const Skein__HostCapability *cap = at->capability;
@@ -73,7 +99,7 @@ static int check_copy(const struct gate_vote *vote, const struct migration_choic
                        vote->to);
     for (size_t i = 0; cap != NULL && i < cap->n_storage; i++)
         if (strcmp(cap->storage[i]->name, how->pool) == 0)
-            return 0;
+            return check_keeps_protection(c, vm, how, cap->storage[i], err);
     return err_set(err, ERR_NOT_FOUND, "%s has no active pool \"%s\"; try: virsh pool-list",
                    at->name, how->pool);
 }
@@ -239,8 +265,9 @@ int api_check_request(const struct api_context *c, const struct gate_vote *vote,
     if (check_no_backup(vm, err) < 0)
         return -(int)err->code;
     if (how.mode == MIGRATE_STORAGE)
-        return check_copy(vote, &how, from, err) < 0 ? -(int)err->code
-                                                     : check_disks(c, vm, &how, from, from, err);
+        return check_copy(c, vote, vm, &how, from, err) < 0
+                   ? -(int)err->code
+                   : check_disks(c, vm, &how, from, from, err);
     if (how.plain &&
         !admin_excepts(state_admin(c->state), vote->uuid, ADMIN_WITHOUT_TLS, c->step->now.wall))
         return err_set(

@@ -153,6 +153,7 @@ static const struct known_tag {
     {"ha.after", TAG_VM, NULL},
     {"ha.after-timeout", TAG_VM, check_timeout},
     {"ha.fresh-nvram", TAG_VM, check_flag},
+    {"ha.local-disks", TAG_VM, check_flag},
 };
 
 int tag_value_check(enum tag_kind kind, const char *key, const char *value, struct err *err)
