@@ -30,7 +30,7 @@ void ha_risk_print_warnings(FILE *to, const json_t *outcome, const char *change)
         text_print_line(to, "warning: %s", json_string_value(warning));
 }
 
-/* Does not fall back to a local worker, because the result is only used for a warning. */
+/* Does not fall back to a local worker, because only the leader knows the earlier risks. */
 json_t *ha_risk_fetch_preview(const struct cli *cli, const char *member, const json_t *value)
 {
     _cleanup_json_ json_t *request = json_pack("{s:s, s:O}", "kind", "restart", member, value);
@@ -42,8 +42,18 @@ json_t *ha_risk_fetch_preview(const struct cli *cli, const char *member, const j
     return outcome;
 }
 
-void ha_risk_warn_for_rule(const struct cli *cli, const json_t *rule)
+int ha_risk_refuse(const json_t *outcome, const char *change, struct err *err)
+{
+    ha_risk_print_warnings(stderr, outcome, change);
+    return err_set(err, ERR_CAPACITY,
+                   "protected VMs would be at risk; to accept that, add --force");
+}
+
+int ha_risk_check_rule(const struct cli *cli, const json_t *rule, bool is_accepted, struct err *err)
 {
     _cleanup_json_ json_t *outcome = ha_risk_fetch_preview(cli, "rule", rule);
+    if (!is_accepted && json_array_size(json_object_get(outcome, "shortfalls")) > 0)
+        return ha_risk_refuse(outcome, "with this rule", err);
     ha_risk_print_warnings(stderr, outcome, "with this rule");
+    return 0;
 }

@@ -1,4 +1,4 @@
-/* shortfall.h - warns that a change would leave protected VMs without a host to restart on. */
+/* shortfall.h - checks whether a change would leave protected VMs without a host to restart on. */
 #ifndef SKEIN_AGENT_CTL_COMMON_SHORTFALL_H
 #define SKEIN_AGENT_CTL_COMMON_SHORTFALL_H
 
@@ -15,7 +15,11 @@ void ha_risk_print_warnings(FILE *to, const json_t *outcome, const char *change)
  * describes the change. Returns a new reference, or NULL if the leader cannot answer. */
 json_t *ha_risk_fetch_preview(const struct cli *cli, const char *member, const json_t *value);
 
-/* Warns on stderr if a proposed placement rule would prevent HA restarts. */
-void ha_risk_warn_for_rule(const struct cli *cli, const json_t *rule);
+/* Prints the warnings, and fails with the advice to add --force. */
+int ha_risk_refuse(const json_t *outcome, const char *change, struct err *err);
+
+/* Fails if a proposed rule would prevent HA restarts, or only warns if that is accepted. */
+int ha_risk_check_rule(const struct cli *cli, const json_t *rule, bool is_accepted,
+                       struct err *err);
 
 #endif

@@ -181,7 +181,7 @@ struct rule_args {
     const char *without, *hosts_without, *each, *apart_from;
     const char *weight, *scope, *level, *minimum, *maximum;
     const char *time;
-    bool should, must, off, on, dry_run;
+    bool should, must, off, on, dry_run, force;
 };
 
 /* Names as the agent knows them now, into UUIDs. */
@@ -327,6 +327,7 @@ static CLI_COMMAND(
     OPTION("--maximum N", args.maximum,
            "for at-most: use at most N hosts or failure domains, for example\n"
            "because of licences"),
+    OPTION("--force", args.force, "continue even if protected VMs could then not be restarted"),
     SIGNING_OPTIONS(args.sign),
     OPTION("--dry-run", args.dry_run, "show the command without signing or sending it"),
     EXAMPLES("  skein rule add --type anti-affinity --vms db1,db2 db-apart\n"
@@ -354,16 +355,16 @@ static CLI_COMMAND(
     if (members_of(cli, &args, &rule, err) < 0)
         return cli_failed(err);
     json_object_set_new(rule, "enforcement", json_string(args.should ? "should" : "must"));
-    json_t *command = json_pack("{s:s, s:o}", "type", "rule-add", "rule", rule);
-    ha_risk_warn_for_rule(cli, rule);
+    _cleanup_json_ json_t *command = json_pack("{s:s, s:o}", "type", "rule-add", "rule", rule);
+    if (ha_risk_check_rule(cli, rule, args.force || args.dry_run, err) < 0)
+        return cli_failed(err);
     if (args.dry_run) {
         rc = command_preview_unsigned(cli, command, err);
         if (rc == 0)
             host_order_dry_run(command);
-        json_decref(command);
         return rc < 0 ? cli_failed(err) : 0;
     }
-    if (sign_previewed(cli, &args.sign, command, "/v1/rules", &answer, err) < 0)
+    if (sign_previewed(cli, &args.sign, TAKE_PTR(command), "/v1/rules", &answer, err) < 0)
         return cli_failed(err);
     cli_print_result(cli, answer, "Added rule %s.\n", cli->operands[0]);
     print_consequences_of_pin(cli, &args);
@@ -427,10 +428,11 @@ static int set_rule(const struct cli *cli, const struct rule_args *a, json_t *ch
     if (check_bounds(a, text_of(current, "rule.type"), err) < 0 ||
         sign_open(cli, &a->sign, &signer, err) < 0)
         return -(int)err->code;
-    json_t *command = set_command(a, current, changes, seconds);
-    if (json_at(command, "suspend") == NULL)
-        ha_risk_warn_for_rule(cli, json_at(command, "rule"));
-    if (command_post_if_changed(cli, signer, command, "/v1/rules", &answer, err) < 0 ||
+    _cleanup_json_ json_t *command = set_command(a, current, changes, seconds);
+    if (json_at(command, "suspend") == NULL &&
+        ha_risk_check_rule(cli, json_at(command, "rule"), a->force, err) < 0)
+        return -(int)err->code;
+    if (command_post_if_changed(cli, signer, TAKE_PTR(command), "/v1/rules", &answer, err) < 0 ||
         cli_get(cli, "/v1/rules", ret, err) < 0)
         return -(int)err->code;
     return json_path_is_true(answer, "changed");
@@ -459,6 +461,7 @@ static CLI_COMMAND(
     OPTION("--scope SCOPE", args.scope, "apply the rule per host or per failure_domain"),
     OPTION("--minimum N", args.minimum, "for spread: use at least N failure domains or hosts"),
     OPTION("--maximum N", args.maximum, "for at-most: use at most N hosts or failure domains"),
+    OPTION("--force", args.force, "continue even if protected VMs could then not be restarted"),
     SIGNING_OPTIONS(args.sign),
     EXAMPLES("  skein rule set db-apart --off --for 2h\n"
              "  skein rule set db-apart --should\n"

@@ -6,7 +6,6 @@
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/plan/placement.h"
-#include "agent/ctl/plan/reservations.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "planner/core/model/tag_key.h"
 #include "proto/canon.h"
@@ -30,8 +29,8 @@ static int check_kind(const json_t *answer, struct err *err)
 }
 
 /* Chooses the host, and returns the command to sign and the placement's response. */
-static int make_command(const struct cli *cli, const json_t *xml, const char *host, json_t **ret,
-                        json_t **ret_placed, struct err *err)
+static int make_command(const struct cli *cli, const json_t *xml, const char *host, bool force,
+                        json_t **ret, json_t **ret_placed, struct err *err)
 {
     const json_t *placement = json_at(xml, "request"), *source = json_at(xml, "definition");
     _cleanup_json_ json_t *answer = NULL;
@@ -44,7 +43,8 @@ static int make_command(const struct cli *cli, const json_t *xml, const char *ho
     if (json_string_length(source) > DEFINITION_MAX)
         return err_set(err, ERR_LIMIT, "the domain XML is larger than %u KiB",
                        DEFINITION_MAX >> 10);
-    if ((rc = placement_ask(cli, request, &answer, err)) < 0 || (rc = check_kind(answer, err)) < 0)
+    if ((rc = placement_ask(cli, request, force, &answer, err)) < 0 ||
+        (rc = check_kind(answer, err)) < 0)
         return rc;
     if (text_at(answer, "wake.host") != NULL) /* the plan wakes the hosts first */
         json_object_set(answer, "host", json_at(answer, "wake.host"));
@@ -56,15 +56,6 @@ static int make_command(const struct cli *cli, const json_t *xml, const char *ho
                      text_at(answer, "host"), "source", source, "placement", placement);
     *ret_placed = TAKE_PTR(answer);
     return 0;
-}
-
-/* After a refused start. A reservation that an earlier skein vm place made is kept. */
-static void release_capacity(const struct cli *cli, const json_t *placed)
-{
-    _cleanup_json_ json_t *answer = NULL;
-    struct err ignored; /* the reservation then expires */
-    if (text_at(placed, "reservation") != NULL && !json_is_true(json_at(placed, "renewed")))
-        reservations_ask_release(cli, text_at(placed, "reservation"), &answer, &ignored);
 }
 
 /* Returns a new list of steps that set the VM's tags. A null value removes the tag. */
@@ -120,7 +111,7 @@ static int request_start(const struct cli *cli, const struct signer *signer, jso
 }
 
 struct start_args {
-    bool privileged;
+    bool privileged, force;
     struct sign_args sign;
     struct wait_args wait;
     const char *file, *host, *time;
@@ -147,6 +138,7 @@ CLI_COMMAND(
            "files outside the storage pools; the plan then waits for as many\n"
            "admins as the roster threshold, and a threshold of 1 needs no option"),
     OPTION("--host HOST", a.host, "start the VM on this host, if the host can take it"),
+    OPTION("--force", a.force, "continue even if protected VMs could then not be restarted"),
     OPTION("--for TIME", a.time,
            "let policies stop the VM only after this time, such as 90m or 2h;\n"
            "a safety policy can still stop it"),
@@ -180,12 +172,12 @@ CLI_COMMAND(
     if ((a.file != NULL && placement_read_xml(a.file, &xml, err) < 0) ||
         placement_add_tags_to_request(json_at(xml, "request"), a.tags, err) < 0 ||
         sign_open(cli, &a.sign, &signer, err) < 0 ||
-        make_command(cli, xml, a.host, &command, &placed, err) < 0 ||
+        make_command(cli, xml, a.host, a.force, &command, &placed, err) < 0 ||
         (a.privileged && json_object_set_new(command, "privileged", json_true()) < 0) ||
         (seconds > 0 &&
          json_object_set_new(command, "run_for_seconds", json_integer(seconds)) < 0) ||
         request_start(cli, signer, command, json_at(given, "tags"), &answer, err) < 0) {
-        release_capacity(cli, placed);
+        placement_release(cli, placed);
         return cli_failed(err);
     }
     struct self_approval approval = self_approval_open(cli, signer, &a.sign, &a.wait);

@@ -25,7 +25,7 @@ struct place_args {
     const char *vcpus, *memory, *like, *xml, *name, *count, *n_plus, *reserve, *snapshot, *uri;
     const char *tags[CLI_MANY_MAX + 1], *networks[CLI_MANY_MAX + 1], *pools[CLI_MANY_MAX + 1];
     const char *policies[CLI_MANY_MAX + 1], *owner, *release, *at;
-    bool list, dry_run, ignore_policies, terraform;
+    bool list, dry_run, ignore_policies, terraform, force;
 };
 
 /* ---- the request ---- */
@@ -240,6 +240,7 @@ static int manage_reservations(const struct cli *cli, const struct place_args *a
 struct placement_wait {
     const struct cli *cli;
     const json_t *request;
+    bool force;
     json_t **ret;
     msec until; /* since the wait began; the last answer then stands */
 };
@@ -247,7 +248,7 @@ struct placement_wait {
 static int ask_again(struct wait_loop *loop, struct err *err)
 {
     struct placement_wait *w = loop->arg;
-    if (placement_ask(w->cli, w->request, w->ret, err) < 0)
+    if (placement_ask(w->cli, w->request, w->force, w->ret, err) < 0)
         return WAIT_FAILED;
     bool wakes = json_is_true(json_at(*w->ret, "wake.automatic"));
     if (text_at(*w->ret, "host") != NULL || (loop->looks == 0 && !wakes))
@@ -271,11 +272,11 @@ static int ask_again(struct wait_loop *loop, struct err *err)
 }
 
 /* Repeats the placement request while a policy automatically wakes the hosts that the VMs need. */
-static int ask_until_awake(const struct cli *cli, const json_t *request, json_t **ret,
+static int ask_until_awake(const struct cli *cli, const json_t *request, bool force, json_t **ret,
                            struct err *err)
 {
     struct placement_wait w = {
-        .cli = cli, .request = request, .ret = ret, .until = WAKE_PROPOSAL_MS};
+        .cli = cli, .request = request, .force = force, .ret = ret, .until = WAKE_PROPOSAL_MS};
     return wait_run(&(struct wait_loop){.arg = &w, .interval = WAKE_INTERVAL_MS}, ask_again, err);
 }
 
@@ -311,6 +312,7 @@ CLI_COMMAND(
            "keep capacity for K host failures (default: as the cluster requires)"),
     OPTION("--reserve TIME", a.reserve,
            "how long the capacity is reserved (default: 60s, at most 30m)"),
+    OPTION("--force", a.force, "continue even if protected VMs could then not be restarted"),
     OPTION("--dry-run", a.dry_run, "reserve nothing"),
     OPTION("--list", a.list, "list the current reservations"),
     OPTION("--release ID|VM", a.release,
@@ -362,6 +364,6 @@ CLI_COMMAND(
         return cli_usage(cli, "%s", err->msg);
     rc = a.snapshot != NULL ? placement_ask_offline(a.snapshot, a.policies, has_at ? &at : NULL,
                                                     request, &answer, err)
-                            : ask_until_awake(cli, request, &answer, err);
+                            : ask_until_awake(cli, request, a.force, &answer, err);
     return rc < 0 || show(cli, &a, answer, err) < 0 ? cli_failed(err) : 0;
 }

@@ -99,7 +99,7 @@ too_little_capacity() {
     witnessed low1 hv3 --meta priority=10 --tag size=large
     witnessed high1 hv3 --meta priority=90 --tag size=large
     wait_until 10 are_protected low1 high1
-    admin rule add --type anti-affinity --select size=large apart
+    admin rule add --force --type anti-affinity --select size=large apart
     admin host cordon hv2
     fail_host hv3
     confirm hv3
@@ -187,7 +187,7 @@ END
     approve_next
     wait_until 20 host_is hv4 standby
     admin policy revert rest --yes
-    admin rule add --type run-on --vms wakes1 --hosts hv3,hv4 near
+    admin rule add --force --type run-on --vms wakes1 --hosts hv3,hv4 near
     fail_host hv3
     confirm hv3
     check "a standby host is woken for a VM that no other host may take" wait_until 30 booted 2 wakes1

@@ -32,8 +32,11 @@ check "every VM would restart" wait_until 30 ha_has '[.vms[].restartable] == [tr
 
 check "a drain warns" prints "after this drain, db cannot be restarted if hv3 fails" skein drain --dry-run hv1
 check "a placement warns" prints "after this placement, " said skein place --vcpus 1 --memory-mib 34000 --dry-run
+check "its reservation is refused" prints "add --force" fails said skein place --vcpus 1 --memory-mib 34000
+check "and nothing stays reserved" omits 34000 skein place --list -o json
 check "a small placement does not" omits warning said skein place --vcpus 1 --memory-mib 64 --dry-run
-check "a rule warns" prints "with this rule, db cannot be restarted" said admin rule add --yes --type run-on --vms db --hosts hv3 licence
+check "a rule is refused" prints "add --force" fails said admin rule add --yes --type run-on --vms db --hosts hv3 licence
+check "a forced rule warns" prints "with this rule, db cannot be restarted" said admin rule add --force --yes --type run-on --vms db --hosts hv3 licence
 check "app is to start after a misspelt VM" admin vm tag --yes app ha.after=dB
 check "the shortfall is a finding with its remedy" wait_until 30 finding SKEIN_HA_SHORTFALL '.about == "hv3" and (.remedy | test("licence"))'
 check "and shows in the list" prints "at risk" skein ha status db

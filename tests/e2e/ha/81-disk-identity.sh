@@ -118,10 +118,10 @@ check "and so does a moved definition" eval 'carry_out migrate --mode offline co
 
 create_volumes defined
 virsh_on hv2 define "$WORK/defined.xml"
-check "a start" eval 'carry_out vm start defined --host hv2 && knows_volumes hv2 defined'
+check "a start" eval 'carry_out vm start --force defined --host hv2 && knows_volumes hv2 defined'
 
 create_volumes new
-check "a start from a file" carry_out vm start --xml "$WORK/new.xml" --host hv2
+check "a start from a file" carry_out vm start --force --xml "$WORK/new.xml" --host hv2
 check "with all its volumes" knows_volumes hv2 new
 
 create_volumes failed
