@@ -57,6 +57,9 @@ wait_until 10 guests_seen 2 hv1 >/dev/null
 
 # ---- what counts as a backup
 check "the guide's script backs a VM up" lab exec hv1 sh -c "$(guide_block 1)" backup-vm shop /var/lib/libvirt/images
+check "it copies every disk of a linked clone" lab exec hv1 sh -c "$(guide_block 1)" backup-vm clone /var/lib/libvirt/images
+check "without a backing file" omits backing lab exec hv1 qemu-img info /var/lib/libvirt/images/clone-vdb.img
+check "and no overlay remains" omits .backup virsh_on hv1 domblklist clone
 check "it leaves no hold" is_free hv1 hv2
 check "a local hold needs no key" skein_on hv1 vm hold --local --for 1h --reason "it's <nightly>; really" shop
 check "a second job does not take it" prints "another job holds" fails skein_on hv1 vm hold --local --for 1m shop
