@@ -74,10 +74,10 @@ static bool nobody_approves(const struct cli *cli, const char *policy)
 /* Returns how long a shutdown waits in this state for the next migration. */
 static msec get_tolerance(const json_t *progress)
 {
-    if (progress_has_state(progress, "running"))
-        return INT64_MAX;
-    /* These end by themselves, so only the timeout applies. */
-    if (progress_has_code(progress, "back-off") || progress_has_code(progress, "backup"))
+    if (progress_has_code(progress, "frozen") || progress_has_code(progress, "window"))
+        return IDLE_MS;
+    /* The other waiting states end by themselves within minutes, so only the timeout applies. */
+    if (progress_has_state(progress, "running") || progress_has_state(progress, "waiting"))
         return INT64_MAX;
     if (progress_has_code(progress, "unmovable") || progress_has_code(progress, "skipped"))
         return BLOCKED_MS;
@@ -136,7 +136,7 @@ static int watch_drain(struct wait_loop *loop, struct err *err)
         v->active_at = now;
     wait_pending(err, "%zu VMs remain on %s: %s", v->left, host, text_of(progress, "message"));
     if (now - v->active_at >= tolerance)
-        return progress_has_code(progress, "voter-waking") ? WAIT_DONE : WAIT_FAILED;
+        return WAIT_FAILED;
     bool has_stalled = now - v->shrank_at >= STALLED_MS && !progress_has_state(progress, "running");
     return has_stalled && loop->limit == 0 ? WAIT_FAILED : WAIT_PENDING;
 }
