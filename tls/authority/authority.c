@@ -569,13 +569,46 @@ int authority_list_file(const struct authority *a, const char *path, msec now, j
     return rc < 0 ? err_wrap(err, "%s", path) : 0;
 }
 
+struct serial_search {
+    const char *serial;
+    char *pem; /* owned; NULL: not found */
+};
+
+static int match_serial(void *arg, gnutls_x509_crt_t crt, struct err *err _unused_)
+{
+    struct serial_search *search = arg;
+    char serial[SERIAL_SIZE];
+    pki_serial(crt, serial);
+    if (search->pem == NULL && strcmp(serial, search->serial) == 0)
+        search->pem = pki_crt_pem(crt);
+    return 0;
+}
+
+/* A file that was copied from an issuer is not named after its serial number. */
+static int find_by_serial(const struct authority *a, const char *serial, gnutls_x509_crt_t *ret,
+                          struct err *err)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/issued/%s.pem", a->directory, serial);
+    _cleanup_(chain_done) struct chain chain = {.n = 0};
+    struct serial_search search = {.serial = serial};
+    int rc = file_exists(path) ? 0 : authority_each_issued(a, match_serial, &search, err);
+    _cleanup_(freep) char *pem = search.pem;
+    if (rc < 0)
+        return rc;
+    if (pem == NULL)
+        return crt_load(path, ret, err);
+    if ((rc = chain_read(pem, &chain, err)) < 0)
+        return rc;
+    *ret = chain.crts[--chain.n];
+    return 0;
+}
+
 /* What stands in issued/, by its number, or what an issuer below the root made, by its file. */
 static int find_revoked(const struct authority *a, const char *which, gnutls_x509_crt_t *ret,
                         struct err *err)
 {
-    _cleanup_(freep) char *path = xasprintf("%s/issued/%s.pem", a->directory, which);
     if (consists_of(which, DIGITS "ABCDEF", SIZE_MAX))
-        return crt_load(path, ret, err);
+        return find_by_serial(a, which, ret, err);
     if (!file_exists(which))
         return err_set(
             err, ERR_INVALID,

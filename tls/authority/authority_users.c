@@ -166,7 +166,8 @@ int authority_revoke_named(struct authority *a, const char *name, bool user, mse
             json_path_equals(entry, "use", "root") ||
             json_path_equals(entry, "use", "person") != user)
             continue;
-        json_array_append(serials, json_object_get(entry, "serial"));
+        if (!json_list_contains(serials, text_of(entry, "serial"))) /* it can be in two files */
+            json_array_append(serials, json_object_get(entry, "serial"));
     }
     /* A refusal must not leave some of the certificates revoked. */
     if (authority_check_revocations(a, serials, now, err) < 0)

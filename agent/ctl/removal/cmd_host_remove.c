@@ -39,6 +39,7 @@ struct removal {
     bool issues, has_ssh;      /* it is an issuer; skein setup knows how to reach it */
     bool is_in_standby, wakes; /* wakes: the removal begins with a wake-up */
     bool votes, replaceable;
+    bool has_certificate; /* the directory has the one that the host uses */
     size_t voters;
     struct buf active, shut_off; /* names of its VMs */
 };
@@ -140,6 +141,9 @@ static int look_at_certificates(struct removal *r, struct err *err)
     _cleanup_json_ json_t *issued = NULL;
     bool known = false;
     int rc = authority_list(&r->dir.a, args_now(), &issued, err);
+    const json_t *host = json_find_object_by_string(json_at(r->hosts, "hosts"), "name", r->host);
+    const char *serial = text_of(host, "trust.certificate_serial");
+    r->has_certificate = json_find_object_by_string(issued, "serial", serial) != NULL;
     r->issuers = json_object();
     JSON_EACH (crt, issued) {
         bool own = json_path_equals(crt, "name", r->host);
@@ -376,13 +380,14 @@ static bool wait_until_forgotten(const struct removal *r)
 static int collect_renewals(const struct removal *r, struct err *err)
 {
     JSON_EACH_MEMBER (issuer, unused, r->issuers) {
-        if (!fleet_knows(r->directory, issuer))
-            fprintf(stderr,
-                    "warning: the issuer %s may have issued more certificates for %s; copy "
-                    "issued/%s.*.pem from its state directory, and run skein cert revoke and "
-                    "skein cert publish\n",
-                    issuer, r->host, r->host);
-        else if (fleet_collect_renewals(&r->dir.a, issuer, r->host, err) < 0 && !r->force)
+        bool has_ssh = fleet_knows(r->directory, issuer);
+        if (!has_ssh && !r->has_certificate && !r->force)
+            return err_set(
+                err, ERR_CONFLICT,
+                "%s may have valid certificates from the issuer %s; copy issued/%s.*.pem "
+                "from its state directory to %s/issued (--force leaves them valid)",
+                r->host, issuer, r->host, r->directory);
+        if (has_ssh && fleet_collect_renewals(&r->dir.a, issuer, r->host, err) < 0 && !r->force)
             return err_wrap(err,
                             "cannot get the renewed certificates of %s from the issuer (--force "
                             "leaves them valid)",
@@ -513,7 +518,7 @@ CLI_COMMAND(
     OPTION("--force", given.force,
            "continue if no host can replace the voter, if the host has the only\n"
            "copy of a fence device, or if other hosts cannot be reached over ssh;\n"
-           "do not wake a host that is in standby"),
+           "leave unknown certificates valid; do not wake a host in standby"),
     OPTION("--directory DIR", given.directory,
            "the identity directory (default: from the context)"),
     HELP_TEXT(

@@ -42,6 +42,13 @@ check "skein vacate does not succeed" prints "1 VMs remain on hv2" exits 1 sim s
 check "a drain does not end" prints "1 VM left, 1 still arriving" exits 1 skein drain --wait=1 hv2 $(as operator)
 check "the VM is still migrating" guest_moves web
 
+# The directory lacks the host's certificate, as after a renewal by an issuer that SSH does not reach.
+check "hv1 gets the keys of an issuer" skein cert issuer --directory "$PEOPLE/../pki" --host hv1 --out "$PEOPLE/../issuer"
+serial=$(skein host list -o json | jq -r '.hosts[] | select(.name == "hv2").trust.certificate_serial')
+as_user mv "$PEOPLE/../pki/issued/$serial.pem" "$PEOPLE/../renewed.pem"
+check "a removal that cannot revoke the certificate is refused" prints "copy issued/hv2" exits 1 remove --yes
+as_user cp "$PEOPLE/../renewed.pem" "$PEOPLE/../pki/issued/hv2.renewed.pem"
+
 check "the link recovers" sim ctl link hv2 10000
 check "and time passes faster" sim ctl speed 10
 check "the removal succeeds" remove --yes
