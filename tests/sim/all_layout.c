@@ -32,7 +32,7 @@ static void draw_size(struct sim *s)
     s->n_voters = s->n_hosts >= 3 ? 3 : 1;
     all->has[WITH_WITNESS] &= s->n_hosts >= 3;
     all->has[WITH_SLEEPING_VOTER] &= s->n_hosts >= 3;
-    all->has[WITH_VOTERS] &= s->n_hosts >= 3;
+    all->has[WITH_VOTERS] &= s->n_hosts >= 3 || s->conf.all_scenario != NULL;
     all->has[WITH_SITES] &= s->n_hosts >= 3 + REMOTE_HOSTS;
 }
 

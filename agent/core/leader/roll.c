@@ -10,6 +10,7 @@
 #include "agent/core/planning/departure.h"
 #include "agent/core/planning/needed.h"
 #include "agent/core/planning/voter_safety.h"
+#include "agent/core/planning/voter_seats.h"
 #include "agent/core/progress/drains.h"
 #include "planner/core/round.h"
 #include "proto/base/shell.h"
@@ -200,6 +201,9 @@ static bool is_occupied(const struct rolling *v, const char *name, struct roll_w
         snprintf(ret, size, "%.*s", (int)size - 1, drain.message);
     else if (departure_check(&departures, name, DEPARTURE_UPDATE, &duty) < 0)
         snprintf(ret, size, "%.*s", (int)size - 1, duty.msg);
+    else if (voter_seats_update_needs_handover(v->s, v->state, name) &&
+             voter_seats_has_successor(&departures, name))
+        snprintf(ret, size, "another host is taking over its vote");
     return ret[0] != '\0';
 }
 

@@ -6,6 +6,7 @@
 #include "agent/core/planning/departure.h"
 #include "agent/core/planning/sleeping_voter.h"
 #include "agent/core/planning/voter_safety.h"
+#include "agent/core/planning/voter_seats.h"
 #include "agent/core/sites/sites.h"
 #include "agent/core/state/capacity.h"
 #include "agent/core/state/hosts.h"
@@ -62,6 +63,7 @@ static struct voters_host describe(struct leader *d, const struct step *s, const
                             .awake_cost = 1,
                             .away = since != 0 ? s->now.mono - since : 0};
     v.leaves = admin_host_state(state_admin(state), name) == SKEIN__HOST_STATE__HOST_MAINTENANCE;
+    v.leaves = v.leaves || voter_seats_update_needs_handover(s, state, name);
     bool sleeps = text_is(d->sleeping_voter, name);
     v.there = v.there || sleeps; /* it is woken before any change */
     if (h == NULL)

@@ -111,6 +111,16 @@ bool voter_seats_has_successor(const struct departures *d, const char *voter)
     return conf->n_voters == 2 || seat_successors(d, &change, 1, &seats) == 0;
 }
 
+bool voter_seats_update_needs_handover(const struct step *s, const struct state *state,
+                                       const char *host)
+{
+    const Skein__Roll *roll = state_roll(state);
+    if (s->conf->n_voters > 2 || s->conf->voters_patience == 0 || roll_is_over(roll))
+        return false;
+    const Skein__RollHost *h = roll_host(roll, host);
+    return h != NULL && h->stage == ROLL_STAGE(DRAINS) && step_votes(s->conf, host);
+}
+
 char *voter_seats_describe_absent(const struct departures *d, const struct seat_change *change)
 {
     const struct node_conf *conf = d->step->conf;

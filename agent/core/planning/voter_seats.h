@@ -21,6 +21,10 @@ struct quorum_seats voter_seats_count(const struct departures *d, const struct s
 /* Returns true if the leader can take this voter's vote away, whether or not the quorum needs it.
  */
 bool voter_seats_has_successor(const struct departures *d, const char *voter);
+/* Returns true if a rolling update is draining a voter that the quorum cannot spare. The update
+ * may leave the host unable to boot, so its vote moves first, as for maintenance. */
+bool voter_seats_update_needs_handover(const struct step *s, const struct state *state,
+                                       const char *host);
 
 /* Names the other voters that the quorum cannot rely on, such as "hv3 is unreachable". To be freed.
  */

@@ -238,7 +238,7 @@ static bool add_successor(const struct choice *c, const struct voters_host *lead
 {
     const struct voters_host *add = c->voters == 1 ? find_new(c, NULL) : NULL;
     return add != NULL &&
-           change(ret, add, NULL, "the only voter, %.60s, is in maintenance", leader->name);
+           change(ret, add, NULL, "the only voter, %.60s, is about to go down", leader->name);
 }
 
 /* From three to five two must come: four bear no more losses than three. */
