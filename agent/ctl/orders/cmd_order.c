@@ -192,17 +192,6 @@ struct remove_args {
     bool force;
 };
 
-static int check_removal(const struct cli *cli, const char *id, struct err *err)
-{
-    _cleanup_json_ json_t *doc = NULL;
-    if (cli_get(cli, "/v1/orders", &doc, err) < 0)
-        return -(int)err->code;
-    JSON_EACH (order, json_object_get(doc, "orders"))
-        if (starts_with(text_of(order, "digest"), id) && order_check_removal(order, err) < 0)
-            return -(int)err->code;
-    return 0;
-}
-
 static CLI_COMMAND(
     cmd_order_remove, struct remove_args, args,
     (.name = "order remove", .formats = CLI_JSON, .min = 1, .max = 1),
@@ -217,7 +206,7 @@ static CLI_COMMAND(
     if ((rc = cli_id(cli, "a standing order", cli->operands[0])) != 0 ||
         (rc = sign_check(cli, &args.sign)) != 0)
         return rc;
-    if (!args.force && check_removal(cli, cli->operands[0], err) < 0)
+    if (!args.force && order_check_removals(cli, cli->operands[0], err) < 0)
         return cli_failed(err);
     return sign_by_name(cli, &args.sign, "/v1/orders", "order-remove", "order", NULL);
 }

@@ -402,6 +402,7 @@ static int shadow_if_off(const struct cli *cli, const struct sign_args *sign, co
 struct version_args {
     struct sign_args sign;
     struct policy_params typed;
+    bool force;
 };
 
 CLI_COMMAND(
@@ -472,6 +473,12 @@ void policy_print_drain_role(const struct policy_version *v)
                v->name, SHELL("skein config set policies.drain %s", v->name));
 }
 
+/* A standing order covers one version, so another version of the drain policy suspends it. */
+static int check_drains(const struct cli *cli, const char *policy, bool force, struct err *err)
+{
+    return force || !text_is(policy, "maintenance_drain") ? 0 : order_check_removals(cli, "", err);
+}
+
 static const char *const held_shadow[] = {"shadow", NULL};
 static const char *const held[] = {"shadow", "active", NULL}; /* to be given other parameters */
 
@@ -487,6 +494,7 @@ CLI_COMMAND(
     "run skein policy auto NAME or add a new order.\n\n",
     OPTION("--param NAME=VALUE", a.typed.texts,
            "Store this parameter with the version; may be repeated"),
+    OPTION("--force", a.force, "Continue even if a host's shutdown then stops its VMs"),
     SIGNING_OPTIONS(a.sign),
     EXAMPLES("  skein policy promote my_policy\n"
              "  skein policy promote --reason CHG-4711 my_policy\n"))
@@ -502,6 +510,7 @@ CLI_COMMAND(
     if ((file ? policy_version_of_file(cli->operands[0], &params, &v, err)
               : version_held(cli, cli->operands[0], params.all != NULL ? held : held_shadow,
                              &params, &v, &file, err)) < 0 ||
+        check_drains(cli, v.name, a.force, err) < 0 ||
         send_version(cli, &a.sign, "policy-promote", &v, file || params.all != NULL, &answer, err) <
             0)
         return cli_failed(err);
@@ -540,7 +549,7 @@ static int revert_command(const struct cli *cli, bool shadow, json_t **ret, char
 
 struct revert_args {
     struct sign_args sign;
-    bool shadow;
+    bool shadow, force;
 };
 
 CLI_COMMAND(
@@ -551,6 +560,7 @@ CLI_COMMAND(
     "policy is retired: it stays in the list, and proposes no plans. The plans of the reverted\n"
     "version start no further migrations or shutdowns.\n"
     "Requires the operator, approver or admin role.\n\n",
+    OPTION("--force", a.force, "Continue even if a host's shutdown then stops its VMs"),
     OPTION("--shadow", a.shadow, "Remove the shadow version instead"), SIGNED_BY(a.sign),
     EXAMPLES("  skein policy revert --reason \"moves too much\" my_policy\n"
              "  skein policy revert --shadow my_policy\n"))
@@ -560,7 +570,8 @@ CLI_COMMAND(
     _cleanup_(freep) char *done = NULL;
     if (strspn(cli->operands[0], POLICY_NAME_CHARS) != strlen(cli->operands[0]))
         return cli_usage(cli, "\"%.64s\" is not a valid policy name", cli->operands[0]);
-    if (revert_command(cli, a.shadow, &command, &done, err) < 0 ||
+    if (check_drains(cli, cli->operands[0], a.force || a.shadow, err) < 0 ||
+        revert_command(cli, a.shadow, &command, &done, err) < 0 ||
         sign_command(cli, &a.sign, command, "/v1/policies", &answer, err) < 0)
         return cli_failed(err);
     print_done(cli, answer, done);

@@ -6,6 +6,8 @@
 #include "agent/ctl/policy/policy_held.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/names.h"
+#include "proto/base/texts.h"
+#include "proto/canon.h"
 
 int64_t order_limits_default_moves(const char *class, const json_t *status)
 {
@@ -92,4 +94,15 @@ int order_check_removal(const json_t *order, struct err *err)
                    "nothing was signed, because without standing order %s, a host's shutdown stops "
                    "its VMs instead of migrating them; to accept that, add --force",
                    text_of(order, "id"));
+}
+
+int order_check_removals(const struct cli *cli, const char *id, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    if (cli_get(cli, "/v1/orders", &doc, err) < 0)
+        return -(int)err->code;
+    JSON_EACH (order, json_object_get(doc, "orders"))
+        if (starts_with(text_of(order, "digest"), id) && order_check_removal(order, err) < 0)
+            return -(int)err->code;
+    return 0;
 }
