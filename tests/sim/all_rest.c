@@ -24,12 +24,22 @@ static void start_vms(struct sim *s, const char *word _unused_)
             all_start_vm(s, vm);
 }
 
+static void acknowledge_vm(struct sim *s, int vm)
+{
+    const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
+    json_t *command = json_pack("{s:s, s:[s]}", "type", "ha-acknowledge", "uuids", s->uuids[vm]);
+    if (record != NULL && record->missing)
+        all_force(s, command);
+    else
+        all_send(s, command);
+}
+
 static void acknowledge_vms(struct sim *s, const char *host)
 {
     for (int vm = 0; vm < s->n_vms; vm++) {
         const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[vm]);
         if (record != NULL && text_is(record->host, host) && ha_running_on(s, vm) < 0)
-            all_send(s, json_pack("{s:s, s:[s]}", "type", "ha-acknowledge", "uuids", s->uuids[vm]));
+            acknowledge_vm(s, vm);
     }
 }
 
@@ -37,7 +47,7 @@ static void acknowledge_deleted_vm(struct sim *s, const char *name)
 {
     for (int vm = 0; vm < s->n_vms; vm++)
         if (text_is(s->vm_names[vm], name) && s->all->vms[vm].is_deleted)
-            all_send(s, json_pack("{s:s, s:[s]}", "type", "ha-acknowledge", "uuids", s->uuids[vm]));
+            acknowledge_vm(s, vm);
 }
 
 static void restart_panicked_vms(struct sim *s, const char *word)

@@ -482,9 +482,14 @@ static void restore_names_missing_vm(struct sim *s)
     run_for(s, 3 * MINUTE);
     send_for_hosts(s, "restore", HV1);
     EXPECT_WITHIN(s, MINUTE, has_progress(s, "restore hv1", "unmovable"));
-    EXPECT(s,
-           all_send(s, json_pack("{s:s, s:[s]}", "type", "ha-acknowledge", "uuids", s->uuids[0])));
+    json_t *command = json_pack("{s:s, s:[s]}", "type", "ha-acknowledge", "uuids", s->uuids[0]);
+    EXPECT(s, all_send(s, json_deep_copy(command)));
     EXPECT_WITHIN(s, MINUTE, has_progress(s, "restore hv1", "done"));
+    run_for(s, MINUTE);
+    EXPECT(s, ha_vm(state_ha(s->witness), s->uuids[0]) != NULL);
+    EXPECT(s, !all_send(s, json_deep_copy(command))); /* it would delete the last definition */
+    EXPECT(s, all_force(s, command));
+    EXPECT(s, ha_vm(state_ha(s->witness), s->uuids[0]) == NULL);
 }
 
 /* The failed host's last list still shows the VM as running. */
@@ -663,6 +668,18 @@ static void roll_names_witness(struct sim *s)
     EXPECT(s, roll != NULL && roll_host(roll, "hv3")->stage == ROLL_STAGE(LEFT));
 }
 
+/* The script can leave its host unable to boot, so the other host must have the vote by then. */
+static void roll_moves_only_vote(struct sim *s)
+{
+    EXPECT(s, all_is_voter(s, HV1) && !all_is_voter(s, HV2));
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:s}", "type", "roll", "hosts", "hv1", "program",
+                                    "update")));
+    EXPECT_WITHIN(s, 5 * MINUTE,
+                  roll_host(state_roll(s->witness), "hv1")->stage >= ROLL_STAGE(WORKS));
+    EXPECT(s, all_is_voter(s, HV2) && !all_is_voter(s, HV1));
+    EXPECT_WITHIN(s, 5 * MINUTE, roll_is_over(state_roll(s->witness)));
+}
+
 /* ---- standby ---- */
 
 static void wake_is_requested_twice(struct sim *s)
@@ -819,6 +836,7 @@ static const struct all_scenario scenarios[] = {
     {"request-ends-during-departure", 4, "", "4", .play = request_ends_during_departure,
      .arrange = slow_migrations},
     {"roll-names-witness", 3, "witness rolls", "12", .play = roll_names_witness},
+    {"roll-moves-only-vote", 2, "voters rolls", "12", .play = roll_moves_only_vote},
     {"wake-is-requested-twice", 4, "standby", "123", .play = wake_is_requested_twice},
     {"drain-waits-for-earlier-plan", 4, "standby", "11", .play = drain_waits_for_earlier_plan},
     {"waker-fails", 4, "standby", "123", .play = waker_fails},

@@ -276,6 +276,22 @@ static int admit_roll(const struct api_context *c, const struct trust_command *t
     return api_leads(c) ? api_check_roll(c, roll, err) : 0;
 }
 
+/* An acknowledgement deletes the record of a VM that its host no longer has. */
+static int check_keeps_definitions(const struct api_context *c, const struct ha_command *ha,
+                                   struct err *err)
+{
+    for (size_t i = 0; i < ha->n_uuids; i++) {
+        const Skein__VmRecord *vm = ha_vm(state_ha(c->state), ha->uuids[i]);
+        if (vm != NULL && vm->missing && vm->definition != NULL)
+            return err_set(err, ERR_CONFLICT,
+                           "this would delete the last definition of VM %s, which %s no longer "
+                           "has; save it with skein ha definition and add --force, or only stop "
+                           "the alerts with skein alarm acknowledge",
+                           vm->name, vm->host);
+    }
+    return 0;
+}
+
 static int admit_ha(const struct api_context *c, const struct trust_command *t, struct call *call,
                     struct err *err)
 {
@@ -287,6 +303,8 @@ static int admit_ha(const struct api_context *c, const struct trust_command *t, 
         return 0;
     if (api_check_ha(c, &ha, err) < 0 || read_force(c, t, call, err) < 0)
         return -(int)err->code;
+    if (ha.verb == HA_ACKNOWLEDGE && !call->is_forced)
+        return check_keeps_definitions(c, &ha, err);
     if (ha.verb != HA_CONFIRM || call->is_forced || call->is_check)
         return 0;
     int rc = api_check_host_is_not_on(c, ha.host, call->caller.arrived, err);

@@ -117,10 +117,17 @@ static bool repeats_schedule(const struct api_context *c, const struct trust_com
 static bool repeats_consent(const struct api_context *c, const struct trust_command *t)
 {
     const Skein__Vote *vote = ha_consent_vote(state_ha(c->state));
-    struct ha_consent consent;
-    return repeats(vote, t) &&
-           ha_consent_verify(c->step->conf->trust, c->step->conf->cluster_uuid, vote,
-                             c->step->now.wall, &consent, &(struct err){0}) == 0;
+    struct ha_consent stored = {0}, asked = {0};
+    struct err ignored;
+    if (vote == NULL || strcmp(vote->person, t->person) != 0 ||
+        ha_consent_verify(c->step->conf->trust, c->step->conf->cluster_uuid, vote,
+                          c->step->now.wall, &stored, &ignored) < 0 ||
+        ha_consent_read(t->command, &asked, &ignored) < 0)
+        return false;
+    return memcmp(stored.tags, asked.tags, sizeof asked.tags) == 0 &&
+           memcmp(stored.fencers, asked.fencers, sizeof asked.fencers) == 0 &&
+           stored.fence_timeout == asked.fence_timeout &&
+           stored.fences_per_hour == asked.fences_per_hour && stored.power_on == asked.power_on;
 }
 
 static bool repeats_rule(const struct api_context *c, const struct trust_command *t)

@@ -402,7 +402,8 @@ MEMBERS(ha_restart_members, TEXTS("uuids", "The VMs' UUIDs.", REQUIRED, HA_VMS, 
 
 MEMBERS(ha_acknowledge_members,
     TEXTS("uuids", "The VMs' UUIDs. Required without host.", HA_VMS),
-    TEXT("host", "A host's name, instead of uuids.", .max = NAME_BYTES));
+    TEXT("host", "A host's name, instead of uuids.", .max = NAME_BYTES),
+    FLAG("force", "Delete the stored definition of a VM that its host no longer has."));
 
 /* ---- settings and the cluster ---- */
 

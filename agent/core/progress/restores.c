@@ -76,7 +76,10 @@ static const char *find_place(const struct progress_context *c, const char *uuid
     const struct view_host *host = NULL;
     if (view_vm(c->view, uuid, &host) != NULL)
         return host->name;
-    return record != NULL ? record->host : NULL;
+    /* Only the definition remains of a VM that its host has lost, and that is not to run. */
+    if (record == NULL || (record->missing && record->desired->target == DESIRED(OFF)))
+        return NULL;
+    return record->host;
 }
 
 /* The inventory keeps a VM that is down until a user gives it up, even if no host defines it. */

@@ -89,7 +89,8 @@ static CLI_COMMAND(
     "restart needs their capacity. Each agent installs a libvirt hook, the start gate, which\n"
     "lets a protected VM start only while a quorum of voters is reachable.\n\n"
     "Requires the admin role and three voters. The setting lasts until you disable it. An admin\n"
-    "who removes your key takes it over. Running the command again replaces all options.\n\n",
+    "who removes your key takes it over. A repeated command keeps the fencing limits and "
+    "fencers.\n\n",
     OPTION("--tag KEY[=VALUE]", a.tags,
            "protect only the VMs with one of these tags (default: all VMs)"),
     OPTION("--fencers HOST,...", a.fencers,
@@ -131,6 +132,12 @@ static CLI_COMMAND(
     if (ha_fetch(cli, "-", &ha, err) < 0) /* no host has this name, so no VMs are listed */
         return cli_failed(err);
     text_tidy_json(&ha);
+    if (a.fencers == NULL && json_at(ha, "consent.fencers") != NULL)
+        json_object_set(command, "fencers", json_at(ha, "consent.fencers"));
+    _cleanup_json_ json_t *limits =
+        json_pack("{s:O*, s:O*}", "fence_timeout_s", json_at(ha, "consent.fence_timeout_s"),
+                  "fences_per_hour", json_at(ha, "consent.fences_per_hour"));
+    json_object_update_missing(command, limits);
     _cleanup_(sign_closep) struct signer *signer = NULL;
     _cleanup_json_ json_t *answer = NULL;
     if (sign_open(cli, &a.sign, &signer, err) < 0)
@@ -143,7 +150,7 @@ static CLI_COMMAND(
     }
     if (json_is_true(json_object_get(ha, "enabled"))) {
         _cleanup_(freep) char *previous = ha_options_text(json_at(ha, "consent"));
-        fprintf(stderr, "warning: this command replaces all current options: %s\n", previous);
+        fprintf(stderr, "note: the options until now: %s\n", previous);
     }
     if ((rc = sign_prompt_for_confirmation(cli, &a.sign, enable_warning)) != 0)
         return rc;
@@ -311,6 +318,7 @@ static int select_vms(const struct cli *cli, const char *host, bool restart, jso
 struct vms_args {
     struct sign_args sign;
     const char *host;
+    bool force;
 };
 
 static int sign_for_vms(struct cli *cli, struct vms_args *a, bool restart, struct err *err)
@@ -328,10 +336,10 @@ static int sign_for_vms(struct cli *cli, struct vms_args *a, bool restart, struc
     _cleanup_(freep) char *done = xasprintf(
         "%zu VM%s %s.%s", n, n == 1 ? "" : "s", restart ? "will be started" : "recorded as stopped",
         host != NULL && n == VMS_PER_COMMAND ? " Repeat the command for the rest." : "");
-    return submit(
-        cli, &a->sign,
-        json_pack("{s:s, s:O}", "type", restart ? "ha-restart" : "ha-acknowledge", "uuids", uuids),
-        done);
+    return submit(cli, &a->sign,
+                  json_pack("{s:s, s:O, s:o*}", "type", restart ? "ha-restart" : "ha-acknowledge",
+                            "uuids", uuids, "force", a->force ? json_true() : NULL),
+                  done);
 }
 
 static CLI_COMMAND(
@@ -356,8 +364,9 @@ static CLI_COMMAND(
     "usage: skein ha acknowledge VM...\n"
     "       skein ha acknowledge --host HOST\n\n"
     "Accept that VMs are down. The VMs are recorded as stopped, so Skein neither reports nor\n"
-    "restarts them. Their definitions stay in the inventory, unless their host no longer has\n"
-    "them. This also works without high availability. Requires the operator or admin role.\n\n",
+    "restarts them. Their definitions stay in the inventory. This also works without high\n"
+    "availability. Requires the operator or admin role.\n\n",
+    OPTION("--force", a.force, "delete the definitions of VMs that their host no longer has"),
     OPTION("--host HOST", a.host,
            "all VMs of this host that are down or in an unknown state;\n"
            "protected VMs first need proof that the host is off"),

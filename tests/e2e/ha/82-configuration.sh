@@ -78,7 +78,7 @@ check "a second admin enables high availability" skein ha enable --yes --tag cri
 sim skein hv1 user remove --directory "$identity" --no-take-over ci $(as admin)
 check "it stops if nobody takes it over" wait_until 30 finding SKEIN_HA_INEFFECTIVE
 remedy() { skein status -o json | jq -r '.health[] | select(.code == "SKEIN_HA_INEFFECTIVE").remedy'; }
-check "the remedy keeps the options" prints "skein ha enable --fence-timeout 120s --fences-per-hour 1 --power-on --tag critical" remedy
+check "the remedy keeps the options" prints "skein ha enable --fence-timeout 120s --fences-per-hour 2 --power-on --tag critical" remedy
 skein config export >"$SIM_FOLDER/exported.yaml"
 check "the export has only the configuration" lacks problem "$SIM_FOLDER/exported.yaml"
 check "the cluster differs from it" exits 1 skein config diff "$SIM_FOLDER/exported.yaml"
@@ -108,7 +108,7 @@ check "and is still down" exits 1 runs "$db"
 
 plan=$(waiting_plan)
 forbidden=$(skein plan show "$plan" | sed -n "s/.*start $db .*-> \(hv[0-9]\).*/\1/p")
-check "a rule forbids the planned host" admin rule add --yes --type not-on --vms "$db" --hosts "$forbidden" licence
+check "a rule forbids the planned host" admin rule add --force --yes --type not-on --vms "$db" --hosts "$forbidden" licence
 check "the outdated plan is approved" skein plan approve --yes "$plan" $(as approver)
 check "and ends" wait_until 40 plan_ended "$plan"
 check "without starting the VM" exits 1 runs "$db"

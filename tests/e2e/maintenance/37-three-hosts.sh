@@ -34,6 +34,13 @@ echo hv1 >"$WORK/eye"
 check "know their VMs" wait_until 30 guests_known 6
 check "self-approval is allowed" terminal "skein roster set --directory '$cluster/pki' --one-person yes && skein cert publish --directory '$cluster/pki'"
 check "high availability is enabled" terminal 'skein ha enable --yes'
+check "a repetition changes nothing" prints "unchanged" terminal 'skein ha enable --yes'
+check "one option is set" terminal 'skein ha enable --yes --fence-timeout 3m'
+check "and stays beside the next" terminal "skein ha enable --yes --fences-per-hour 2 && skein ha status -o json | jq -e '.consent.fence_timeout_s == 180'"
+
+check "drains are automatic" terminal 'skein policy auto --yes maintenance_drain'
+check "and a revert does not end that" prints "add --force" fails terminal 'skein policy revert maintenance_drain'
+check "unlike a forced command" terminal 'skein policy manual --force --yes maintenance_drain'
 
 check "each host's version is known" eval 'skein host list -o json | jq -e "[.hosts[].version | strings] | length == 3"'
 check "and it is the same" status_has '[.versions[].hosts] == [3]'
@@ -79,6 +86,8 @@ check "no VM was restarted" all_guests_well
 
 check "VMs on local disks are listed" status_has '.ha.protected == 1 and .ha.unprotected == 5'
 check "but raise no alarm" wait_until 20 is_healthy
+check "a pool move does not end a VM's protection" prints "web1 would lose its protection" fails terminal 'skein migrate --yes --wait --storage vda=own web1'
+check "unless a tag accepts that" terminal 'skein vm tag web1 ha.local-disks=yes'
 check "a protected VM moves its disk to a local pool" terminal 'skein migrate --yes --wait --storage vda=own web1'
 check "and that raises one" wait_until 20 status_has 'any(.health[]; .message == "1 running VM is not protected: web1")'
 check "the disk moves back" terminal 'skein migrate --yes --wait --storage vda=nfs web1'
