@@ -68,12 +68,15 @@ static int by_importance(const void *a, const void *b, void *ctx)
     return r->vms[x->first] - r->vms[y->first];
 }
 
-static void add_unit(struct restart *r, int *parent, int root)
+/* Adds the unit of lost[0], whose other members are among the n VMs in lost. */
+static void add_unit(struct restart *r, int *parent, const int *lost, int n)
 {
     const struct model *m = r->x->l->m;
     struct unit u = {.first = r->n_vms, .priority = INT64_MIN};
-    for (int v = 0; v < m->n_vms; v++) {
-        if (union_find_root(parent, v) != root || !was_on_source(r->x, v))
+    int root = union_find_root(parent, lost[0]);
+    for (int i = 0; i < n; i++) {
+        int v = lost[i];
+        if (union_find_root(parent, v) != root)
             continue;
         r->vms[r->n_vms++] = v;
         u.n++;
@@ -88,14 +91,19 @@ static void find_units(struct restart *r)
     const struct model *m = r->x->l->m;
     _cleanup_(freep) int *parent = xcalloc((size_t)m->n_vms + 1, sizeof *parent);
     _cleanup_(freep) bool *seen = xcalloc((size_t)m->n_vms + 1, sizeof *seen);
-    for (int v = 0; v < m->n_vms; v++)
-        parent[v] = v;
-    join_groups(r, parent);
+    _cleanup_(freep) int *lost = xcalloc((size_t)m->n_vms + 1, sizeof *lost);
+    int n_lost = 0;
     for (int v = 0; v < m->n_vms; v++) {
-        int root = union_find_root(parent, v);
-        if (was_on_source(r->x, v) && !seen[root])
-            add_unit(r, parent, root);
-        seen[root] = seen[root] || was_on_source(r->x, v);
+        parent[v] = v;
+        if (was_on_source(r->x, v))
+            lost[n_lost++] = v;
+    }
+    join_groups(r, parent);
+    for (int i = 0; i < n_lost; i++) {
+        int root = union_find_root(parent, lost[i]);
+        if (!seen[root])
+            add_unit(r, parent, lost + i, n_lost - i);
+        seen[root] = true;
     }
     qsort_r(r->units, (size_t)r->n_units, sizeof *r->units, by_importance, r);
 }

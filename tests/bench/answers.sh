@@ -15,14 +15,24 @@ END
 [[ ${1-} != -h && ${1-} != --help ]] || { help && exit 0; }
 [[ $# == 1 && -S $1 ]] || { help >&2 && exit 2; }
 socket=$1
+answer=$(mktemp)
+trap 'rm -f "$answer"' EXIT
 
 ask() { # PATH [CURL-OPTION...]
     curl -sSf --unix-socket "$socket" -H 'Content-Type: application/json' "${@:2}" "http://localhost$1"
 }
 
+# Prints the seconds and bytes of one answer. A slow preview is pending, and takes further requests.
+time_answer() { # PATH [BODY]
+    while
+        ask "$1" ${2:+--data "$2"} -o "$answer" -w '%{time_total} %{size_download}\n' || exit
+        jq -e '.pending == true' "$answer" >/dev/null
+    do :; done | awk '{ seconds += $1 } END { print seconds, $2 }'
+}
+
 measure() { # NAME PATH [BODY]
     for _ in {1..5}; do
-        ask "$2" ${3:+--data "$3"} -o /dev/null -w '%{time_total} %{size_download}\n'
+        time_answer "${@:2}"
     done | sort -n | awk -v name="$1" 'NR == 1 { printf "%-24s %6.1f ms %8d bytes\n", name, $1 * 1000, $2 }'
 }
 
