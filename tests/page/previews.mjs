@@ -213,6 +213,14 @@ await run({
     say(setting('power.paused_until').endsWith('T23:00:00Z'), 'power saving is paused until 08:00 in the browser’s zone')
     await page.click('text=Start a rolling update')
     await looks(page, 'operations')
+    colleague('rule', 'add', '--type', 'keep', '--vms', 'pinned', 'anchor')
+    agrees = false
+    await page.fill('[name=program]', 'patch')
+    await button('Start the rolling update').click()
+    await hears('Nothing was signed')
+    agrees = true
+    say(/cannot be drained: VM .*Start anyway/s.test(questions.at(-1)), 'a rolling update first asks about a host that cannot be drained')
+    colleague('rule', 'remove', 'anchor')
     await act(button('Resume power saving'))
     await button('Pause power saving').waitFor()
 
@@ -257,7 +265,10 @@ await run({
     const row = page.locator('main tr').filter({ has: page.locator('form[data-key^="user bert"]') })
     await row.getByLabel('admin').uncheck()
     await row.getByLabel('viewer').check()
-    say(/ends the hold db1 of bert/.test(await decline(button('Save the roles', row))), 'the console says what a change of roles ends', questions.at(-1))
+    say(/take over the hold db1 of bert/.test(await decline(button('Save the roles', row))), 'the console says what a change of roles affects', questions.at(-1))
+    await button('Save the roles', row).click()
+    await hears('in effect')
+    say(api('/v1/holds').holds.some((one) => one.person === 'admin' && one.reason === 'benchmark'), 'the admin takes the hold over, with its reason')
   },
   async signOut() {
     await button('Sign out', page.locator('header')).click()

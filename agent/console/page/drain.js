@@ -32,7 +32,7 @@ import { progressNote, warningList } from './progress.js'
  * @property {(Named & {from: string, to: string, ms: number, downtime_ms: number, mib: number})[]} moves
  * @property {(Named & {message: string, relax: string | null, fallback: string})[]} blocked
  * @property {string[]} wakes
- * @property {(Named & {host: string})[]} [shut_off]
+ * @property {(Named & {host: string, autostart?: boolean})[]} [shut_off]
  * @property {import('./types.js').Warning[]} [warnings]
  * @property {string[]} [unlisted_hosts]
  * @property {{text: string, vms: string[]}[]} [cautions]
@@ -99,12 +99,14 @@ export function drainCard(work, view) {
 
 /** @param {Preview} preview */
 function previewParts({ ms, moves, blocked, wakes, shut_off: shutOff = [], shortfalls = [], cautions = [], warnings = [], unlisted_hosts: unlistedHosts = [] }) {
+  const autostarts = shutOff.filter((one) => one.autostart).map((one) => one.vm)
   const unlisted = unlistedHosts.filter((host) => !warnings.some((one) => one.host === host))
   return [
     figures([['Can migrate', count(moves.length, 'VM')], ['Cannot migrate', count(blocked.length, 'VM')], ['Expected duration', duration(ms)]]),
     warningList(warnings),
     unlisted.length > 0 && h('p', { class: 'warning' }, `VMs may be running on ${unlisted.join(', ')}, which has not listed them. Check that its hypervisor responds.`),
     h('p', {}, shutOff.length > 0 && ['These VMs are shut off, and stay on the host: ', ...listed(shutOff.map((one) => vmLink(one.vm, one.uuid))), '.']),
+    autostarts.length > 0 && h('p', { class: 'warning' }, `When the host boots, it starts ${autostarts.join(', ')}.`),
     h('p', {}, wakes.length > 0 && `The plan wakes ${wakes.join(', ')}.`),
     h('ul', { class: 'warning' }, shortfalls.map((one) => h('li', {}, `After the drain, ${one.vm} could not restart if ${one.host} failed: ${one.reason}`))),
     cautions.length > 0 && h('ul', { class: 'warning' }, cautions.map((one) => h('li', {}, `${one.vms.join(', ')}: ${one.text}.`))),

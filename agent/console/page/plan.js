@@ -160,7 +160,7 @@ function costs({ impact, body }) {
   if (!impact) return []
   const { actions, steps, duration_ms: ms, stopped_vms: stopped, longest_downtime_ms: downtime } = impact
   const assumed = body.predicted?.assumed_link_mbps
-  return [['Actions', `${actions} in ${count(steps, 'step')}`], [assumed ? `Duration at an assumed ${assumed} Mbit/s` : 'Expected duration', duration(ms)],
+  return [['Actions', `${actions} in ${count(steps, 'step')}`], [assumed ? `Duration at an assumed ${assumed} Mbit/s` : 'Expected duration', ms > 0 ? duration(ms) : 'not estimated'],
     stopped > 0 ? ['Stops', count(stopped, 'VM')] : ['Longest downtime', downtime ? duration(downtime) : 'none']]
 }
 

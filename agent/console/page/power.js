@@ -17,6 +17,7 @@ const TEST_FAILURES = ['SKEIN_WAKE_FAILED', 'SKEIN_STANDBY_FAILED']
 const REFRESH = 15_000
 const POLICY = 'night_consolidation'
 const PAUSE_KEY = 'power.paused_until'
+const NONE_SLEEPS = 'No host can sleep now, so no power is saved. To see what is missing and set it up, run: skein power enable'
 
 /** @param {Bmc | undefined} bmc */
 function describeBmc(bmc) {
@@ -78,13 +79,15 @@ export function savingCard(view) {
   const title = 'Power saving'
   const responses = ['/v1/policies', '/v1/power'].map((path) => callBehind(path, undefined, view.redraw, REFRESH))
   for (const response of responses) if (response === undefined || response instanceof Error) return card(title, unready(response))
-  const [{ policies }, power] = /** @type {[{policies: import('./policies.js').Policy[]}, {paused_until: string | null}]} */ (responses)
+  const [{ policies }, power] = /** @type {[{policies: import('./policies.js').Policy[]}, {paused_until: string | null, hosts: {awake: Awake | null}[]}]} */ (responses)
   /** @type {import('./policy.js').Shown} */
   const policy = policies.find((one) => one.name === POLICY) ?? { name: POLICY }
   const mode = policy.mode ?? 'off'
-  const question = `Let ${POLICY} migrate VMs and power hosts off without approval? A host sleeps only after it has passed the wake test on its page.`
+  const noneSleeps = !power.paused_until && power.hosts.every((one) => one.awake)
+  const question = `Let ${POLICY} migrate VMs and power hosts off without approval? ${noneSleeps ? NONE_SLEEPS : 'A host sleeps only after it has passed the wake test on its page.'}`
   return card([`${title} `, badge(mode)],
     h('p', {}, policy.activity && [`${POLICY}: `, ...withPlans(policy.activity.message)]),
+    h('p', { class: 'warning' }, mode === 'auto' && noneSleeps && NONE_SLEEPS),
     h('p', {}, mode !== 'auto' && actionButton('Switch power saving on', `auto ${POLICY}`, () => setMode(view, policy, 'auto'), question, needsRight(view, 'order')),
       pageButton('Parameters …', 'policy', POLICY)),
     h('div', { id: 'pause' }, pause(view, power.paused_until)))

@@ -1,4 +1,5 @@
 /** The newest roll (`skein roll`): the fleet is worked on host by host. */
+import { call } from './api.js'
 import { h } from './dom.js'
 import { byName, count, sentence, time } from './format.js'
 import { checkbox, deliberateForm, field, submitButton } from './forms.js'
@@ -22,7 +23,7 @@ function buttons({ id, state, over, hosts }, view) {
   const failed = hosts.filter((one) => one.failed).map((one) => one.host)
   if (over || state === 'cancelled') return []
   return [state === 'running' ? button('Pause', 'pause') : button('Resume', 'resume'),
-    state === 'stopped' && failed.length > 0 && button(`Resume without ${failed.join(', ')}`, 'resume', { skip: true }), button('Cancel', 'cancel')]
+    state === 'stopped' && failed.length > 0 && failed.length < hosts.length && button(`Resume without ${failed.join(', ')}`, 'resume', { skip: true }), button('Cancel', 'cancel')]
 }
 
 /** @param {Roll} roll @param {import('./types.js').View} view */
@@ -42,12 +43,26 @@ export function rollCard(roll, view) {
 
 const LIFETIME = 24 * HOUR // the default of skein roll start
 
+const OBSTACLES_SHOWN = 5
+
+/** Asks the user if the agent's forecast has a host that cannot be drained. A backup only delays its host. @param {string[]} hosts */
+async function confirmForecast(hosts) {
+  /** @type {{blocked: {host: string, vm?: string | null, code: string, message: string}[]}} */
+  const { blocked } = await call('/v1/previews', { kind: 'roll', waiting: hosts })
+  const lines = blocked.filter((one) => one.code !== 'BACKUP').map(({ host, vm, message }) => `${host} cannot be drained: ${vm ? `VM ${vm}: ` : ''}${message}.`)
+  if (lines.length === 0) return
+  const omitted = lines.length > OBSTACLES_SHOWN ? [`For all ${lines.length} obstacles, run: skein roll start --dry-run`] : []
+  const question = [...lines.slice(0, OBSTACLES_SHOWN), ...omitted, 'Start anyway? Hosts that cannot be drained go last.']
+  if (!confirm(question.join('\n\n'))) throw new Error('Nothing was signed.')
+}
+
 /** @param {import('./types.js').View} view */
 export function startRollCard(view) {
   const names = view.fleet.hosts.map((host) => host.name).sort(byName)
   /** @param {import('./forms.js').Entered} entered */
   const start = async ({ text, all }) => {
     if (all('hosts').length === 0) throw new Error('Choose at least one host.')
+    await confirmForecast(all('hosts'))
     return signed(view, '/v1/roll', { type: 'roll', hosts: all('hosts'), program: text('program'), reason: text('reason') || undefined }, LIFETIME)
   }
   return card('Rolling update', h('details', {}, h('summary', {}, 'Start a rolling update …'),

@@ -65,20 +65,31 @@ function clusterCard(settings) {
     h('p', { class: 'small' }, 'To change a setting: ', h('code', {}, 'skein config set KEY VALUE')))
 }
 
-/** Asks the user if the change would end something that the other user has signed. @param {{verb: string, name: string, roles: string | undefined}} request */
+/** @typedef {{kind: string, name: string, user: string}} Affected */
+
+const HANDOVERS_SHOWN = 20
+
+/**
+ * Asks the user if the change would end or take over something that the other user has signed. Returns true if the user takes something over.
+ * @param {{verb: string, name: string, roles: string | undefined}} request
+ */
 async function confirmEffects(request) {
-  /** @type {{preview?: {ends?: {kind: string, name: string, user: string}[] | null}}} */
+  /** @type {{preview?: {ends?: Affected[] | null, taken_over?: Affected[]}}} */
   const { preview } = await call('/console/users', { ...request, dry_run: true })
   const ends = preview?.ends === null ? ['Skein cannot list what this change ends.'] : (preview?.ends ?? []).map(({ kind, name, user }) => `This ends the ${kind} ${name} of ${user}.`)
-  if (ends.length > 0 && !confirm(`${ends.join('\n')}\n\nSign it anyway?`)) throw new Error('Nothing was signed.')
+  const takes = (preview?.taken_over ?? []).map(({ kind, name, user }) => `You take over the ${kind} ${name} of ${user}.`)
+  const lines = [...ends, ...takes.slice(0, HANDOVERS_SHOWN)]
+  if (takes.length > HANDOVERS_SHOWN) lines.push(`You take over ${takes.length} items in all. To list them, run skein user with --dry-run.`)
+  if (lines.length > 0 && !confirm(`${lines.join('\n')}\n\nSign it anyway?`)) throw new Error('Nothing was signed.')
+  return takes.length > 0
 }
 
 /** The roster is in the identity directory, so `skein console` makes the change. @param {View} view @param {string} verb @param {string} name @param {string[]} [roles] */
 async function changeUser(view, verb, name, roles) {
   if (roles?.length === 0) throw new Error('Choose at least one role.')
   const request = { verb, name, roles: roles?.join(',') }
-  if (verb !== 'add') await confirmEffects(request)
-  const { effective, directory } = await call('/console/users', request)
+  const takesOver = verb !== 'add' && await confirmEffects(request)
+  const { effective, directory } = await call('/console/users', { ...request, take_over: takesOver })
   view.refresh()
   if (!effective) return 'The change needs the signature of another admin. The terminal of skein console shows the next steps.'
   return directory ? `Added ${name}. Give the directory ${directory} on this machine to ${name}, who installs it with skein context import.` : 'The change is in effect.'

@@ -586,6 +586,7 @@ int user_add_set_or_remove(const struct cli *cli, const struct sign_args *sign,
                     .days = PKI_LEAF_DAYS,
                     .to = stderr,
                     .dry_run = json_path_is_true(request, "dry_run"),
+                    .takes_over = json_path_is_true(request, "take_over"),
                     .unattended = true};
     if (strcmp(verb, "add") != 0 && strcmp(verb, "set") != 0 && strcmp(verb, "remove") != 0)
         return err_set(err, ERR_INVALID, "\"verb\" must be add, set or remove");
