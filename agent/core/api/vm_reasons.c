@@ -137,7 +137,7 @@ static bool add_holds(const struct subject *s)
 /* ---- other hosts ---- */
 
 /* Returns true if Skein itself may move the VM with its disks. Otherwise says why not. */
-static bool check_local_disk(const struct subject *s, bool is_return)
+static bool check_local_disk(const struct subject *s, bool is_return, bool can_move)
 {
     if (json_integer_at_path(s->vm, "local_disk_mib") <= 0 || text_at(s->vm, "carrier") != NULL)
         return true;
@@ -161,8 +161,9 @@ static bool check_local_disk(const struct subject *s, bool is_return)
                 has_tag ? "its tag" : "the setting",
                 rule == STORAGE_LOCAL_UNSET ? "not set" : storage_local_disk_rule_to_string(rule),
                 effect);
-    reasons_add(s->answer, "advice", NULL, "To move it once, run: %s",
-                SHELL("skein migrate --copy-storage %s", s->argument));
+    if (can_move)
+        reasons_add(s->answer, "advice", NULL, "To move it once, run: %s",
+                    SHELL("skein migrate --copy-storage %s", s->argument));
     return false;
 }
 
@@ -239,7 +240,7 @@ static void add_return(struct subject s, const Skein__HostAdmin *home)
                 home->host, home->vote->person);
     bool is_held = add_holds(&s);
     bool can_move = add_hosts(&s);
-    bool may_copy = check_local_disk(&s, true);
+    bool may_copy = check_local_disk(&s, true, can_move);
     if (can_move && may_copy && !is_held)
         reasons_add(s.answer, "returns", NULL,
                     "Nothing prevents the return, and the leader will propose a plan for it.");
@@ -362,7 +363,7 @@ static void explain_active(const struct subject *s)
                     home->host, home->vote->person, admin_state_name(home->state));
 
     bool can_move = add_hosts(s);
-    bool may_copy = check_local_disk(s, false);
+    bool may_copy = check_local_disk(s, false, can_move);
     bool is_held = add_holds(s);
     bool is_stopped = reasons_add_freeze_and_pause(s->answer, s->c, s->status);
     if (can_move && may_copy && !is_held && !is_stopped)

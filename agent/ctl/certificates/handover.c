@@ -38,6 +38,8 @@ static bool add_until(json_t *steps, const json_t *entry, const char *route, jso
 {
     json_int_t seconds = (time_at(entry, "until") - args_now()) / 1000;
     json_put_integer(command, "seconds", seconds);
+    if (text_of(entry, "reason")[0] != '\0')
+        json_object_set(command, "reason", json_object_get(entry, "reason"));
     if (seconds > 0)
         batch_add(steps, route, command);
     else

@@ -267,7 +267,7 @@ int sign_seal(const struct signer *signer, json_t *command, char **ret, struct e
 
 static void add_reason(const struct signer *signer, json_t *command)
 {
-    if (signer->reason == NULL)
+    if (signer->reason == NULL || text_at(command, "reason") != NULL)
         return;
     _cleanup_(freep) char *reason = text_label(signer->reason, SIZE_MAX / 2);
     json_object_set_new(command, "reason", json_string(reason));

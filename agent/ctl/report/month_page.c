@@ -26,7 +26,8 @@ static const char style[] =
     ".heat td[style], .heat td[style] small { color: #111 } .heat td.none { background: none }\n"
     ".heat td.limit { outline: 2px solid var(--text); outline-offset: -2px; font-weight: 700 }\n"
     ".weeks { max-width: 46em; table-layout: fixed }\n"
-    ".weeks td { height: 4.2em; font-size: .9em; overflow-wrap: anywhere }\n"
+    ".weeks td { height: 4.2em; font-size: .9em }\n"
+    ".weeks td { white-space: nowrap; overflow: hidden; text-overflow: ellipsis }\n"
     ".weeks b { display: block; font-size: 1.2em }\n";
 
 static const char *with_unit(milli value, const char *unit, char ret[TEXT_SIZE])

@@ -58,7 +58,7 @@ check "makes a policy automatic" ada policy auto --yes thermal_relief
 check "adds an order that expires" ada order add --yes --name nights --policy-file thermal_relief --moves-per-hour 9 --lifetime 2d
 check "sets a secret" ada config set --yes prometheus.token handed-over
 check "and a tag" ada vm tag --yes web1 critical=yes
-check "and holds a VM" ada vm hold --yes web1 --for 1h
+check "and holds a VM" ada vm hold --yes web1 --for 1h --reason backup
 check "and freezes the cluster" ada freeze --yes --for 1h --keep-ha
 skein config export >"$SIM_FOLDER/before.yaml"
 check "her certificate is not revoked" prints "high availability would stop" fails skein cert revoke --directory "$identity" --person ada
@@ -66,7 +66,7 @@ check "a script must decide about her policies" prints "with --take-over" fails 
 check "a handover is whole or absent" interrupt_each_step admin handover ada "$identity"
 check "another admin takes everything over" remove_ada --take-over
 check "she has signed nothing that is in force" wait_until 10 has_signed_nothing ada
-check "the hold is the other admin's" eval 'skein api GET /v1/holds | jq -e "[.holds[] | .vm, .person] == [\"web1\", \"admin\"]"'
+check "the hold is the other admin's" eval 'skein api GET /v1/holds | jq -e "[.holds[] | .vm, .person, .reason] == [\"web1\", \"admin\", \"backup\"]"'
 check "and so is the freeze" eval 'skein api GET /v1/freezes | jq -e "[.freezes[] | .person, .suspends_ha] == [\"admin\", false]"'
 check "who ends both" eval 'admin unfreeze && admin vm release --yes web1'
 check "the configuration is the same" skein config diff "$SIM_FOLDER/before.yaml"

@@ -354,8 +354,7 @@ static int check_test(const struct agent *a, const struct trust_command *c, stru
     char reason[COMMAND_REASON_MAX];
     int rc = command_validate(c, FAMILY_SHELL, reason, err);
     if (rc == -ERR_DENIED)
-        return err_set(err, ERR_DENIED, "%s has no role that may send a test notification",
-                       c->person);
+        return command_set_role_error(c->person, "send a test notification", TRUST_OPERATOR, err);
     return rc < 0 ? rc : check_version(a, c->command, err);
 }
 
