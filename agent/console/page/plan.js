@@ -31,7 +31,9 @@ function outcome(plan, action) {
   if (result && !result.ended_at && !hasEnded(plan.state) && !result.message) return progress(action, plan.progress[action.id] ?? {})
   if (result) {
     return h('p', {}, badge(result.state), result.duration_ms !== null && ` after ${duration(result.duration_ms)}`,
-      result.downtime_ms !== null && `; downtime ${duration(result.downtime_ms)}`, result.message && ` · ${result.message}`)
+      result.downtime_ms !== null && `; downtime ${duration(result.downtime_ms)}`,
+      typeof result.transferred_mib === 'number' && `; sent ${memory(result.transferred_mib)}`,
+      result.saved_mib !== undefined && `; ${memory(result.saved_mib)} was already there`, result.message && ` · ${result.message}`)
   }
   return h('p', { class: 'small' }, action.type === 'migrate' && estimate &&
     `Expected: ${memory(estimate.mib)} in ${duration(estimate.ms)}, with ${duration(estimate.downtime_ms)} of downtime.`)
@@ -49,9 +51,10 @@ function whyThere(action) {
 }
 
 /** The bytes that a disk copy transfers, and the files that it deletes. @param {Action} action */
-function copiedFiles({ files, from, parameters: how = {} }) {
+function copiedFiles({ type, files, from, to, parameters: how = {} }) {
   if (!files) return how.copy_storage && 'The VM’s local disks are copied.'
   const size = `${how.copy_storage === 'incremental' ? 'up to ' : ''}${memory(files.reduce((sum, file) => sum + file.mib, 0))}`
+  if (type === 'prepare-copy') return `Skein reads ${size} of disk data, and sends what ${to} does not have yet.`
   const deleted = files.filter((file) => file.deleted).map((file) => file.path)
   const unchanged = files.reduce((sum, file) => sum + (file.unchanged_mib ?? 0), 0)
   const reason = files.find((file) => file.full_copy_reason)?.full_copy_reason
@@ -99,12 +102,18 @@ function hostAccess(xml) {
 /** The reason without its note of an override, which `cautions` shows. @param {Action} action */
 const reasonOf = ({ reason, overrides = [] }) => (overrides.length > 0 ? reason?.replace(/; this plan overrides the VM's (hold|cooldown)$/, '') : reason)
 
+/** @param {Action} action */
+function title(action) {
+  const vm = () => vmLink(action.vm, action.uuid)
+  if (action.type === 'migrate') return [vm(), ' from ', hostLink(action.from), ' to ', hostLink(action.to)]
+  if (action.type === 'prepare-copy') return ['Prepare a copy of the disks of ', vm(), ' on ', hostLink(action.to)]
+  return [`${action.type} `, action.host ? hostLink(action.host) : vm()]
+}
+
 /** @param {Plan} plan @param {Action} action */
 function move(plan, action) {
-  const what = action.type === 'migrate' ? [vmLink(action.vm, action.uuid), ' from ', hostLink(action.from), ' to ', hostLink(action.to)]
-    : [`${action.type} `, action.host ? hostLink(action.host) : vmLink(action.vm, action.uuid)]
   const caution = cautions(action)
-  return h('li', {}, h('strong', {}, what), action.carrier && `, carried out by ${action.carrier}`, h('p', {}, reasonOf(action)), !action.carrier && transfer(action),
+  return h('li', {}, h('strong', {}, title(action)), action.carrier && `, carried out by ${action.carrier}`, h('p', {}, reasonOf(action)), !action.carrier && transfer(action),
     caution && h('p', { class: 'warning' }, caution), action.definition && hostAccess(action.definition), outcome(plan, action), whyThere(action))
 }
 

@@ -43,7 +43,8 @@ export function whyOf({ plan, reason, changes = [] }) {
 /** @param {Entry} entry */
 function row(entry) {
   const { vm, uuid, host, to, state, downtime_ms: downtime } = entry
-  return [time(entry.at), to ? `${host ?? '?'} → ${to}` : `${entry.event} ${host ?? ''}`, vm && uuid && vmLink(vm, uuid),
+  const prefix = entry.event === 'prepare-copy' ? 'prepare-copy ' : ''
+  return [time(entry.at), to ? `${prefix}${host ?? '?'} → ${to}` : `${entry.event} ${host ?? ''}`, vm && uuid && vmLink(vm, uuid),
     state && [badge(state), typeof downtime === 'number' && ` downtime ${duration(downtime)}`, entry.message && ` ${entry.message}`],
     entry.person ?? entry.approvers, whyOf(entry)]
 }

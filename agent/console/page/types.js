@@ -81,6 +81,8 @@
  * @property {string | null} ended_at
  * @property {number | null} duration_ms
  * @property {number | null} downtime_ms
+ * @property {number | null} [transferred_mib]
+ * @property {number} [saved_mib]
  *
  * @typedef {{state: string, code: string, message: string, remedy: string | null, plan: string | null}} WorkProgress
  * @typedef {{code: string, message: string, remedy: string | null, host?: string | null}} Warning

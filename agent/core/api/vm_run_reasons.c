@@ -54,9 +54,10 @@ void vm_reasons_add_desired_state(const json_t *vm, json_t *answer)
 {
     const json_t *desired = json_at(vm, "desired");
     if (json_path_is_true(desired, "awaits_host"))
-        reasons_add(answer, "starts-later", NULL,
-                    "It has stopped without a shutdown, and starts again when %s is in service.",
-                    text_of(vm, "host"));
+        reasons_add(
+            answer, "starts-later", NULL,
+            "It has stopped without a shutdown. Skein starts it again as soon as %s can run it.",
+            text_of(vm, "host"));
     else if (json_path_equals(desired, "state", "running"))
         add_stop(desired, answer);
     else if (json_path_equals(desired, "state", "off-until"))
@@ -102,8 +103,8 @@ static void add_down_on_own_host(const struct vm_question *q, json_t *answer)
         vm_reasons_add_desired_state(q->vm, answer);
     else
         reasons_add(answer, "unprotected", SHELL("skein vm start %s", argument),
-                    "It should run, but has stopped without a shutdown. High availability does "
-                    "not protect it, so nothing restarts it.");
+                    "It should run, but has stopped without a shutdown. No restart is pending, "
+                    "because ha.crash_restarts limits the restarts within an hour.");
     reasons_suggest(answer, SHELL("skein vm start %s", argument));
     add_findings(q->status, name, answer);
     reasons_add(answer, "advice", NULL, "To leave it off, run: %s",

@@ -55,7 +55,7 @@ static enum archive_event_kind record_kind(const Skein__TimelineRecord *r)
 {
     if (text_is(r->event, "standby") && text_is(r->state, "SUCCEEDED"))
         return ARCHIVED_STANDBY;
-    if (r->to == NULL)
+    if (r->to == NULL || text_is(r->event, "prepare-copy"))
         return ARCHIVED_RECORD;
     if (text_is(r->state, "SUCCEEDED"))
         return ARCHIVED_MIGRATION;

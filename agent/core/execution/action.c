@@ -541,7 +541,8 @@ void action_undone(struct action *a, struct step *s, const struct err *err)
     bool begun = action_has_started(a);
     if (begun && a->type == PLAN_MIGRATE && a->move.how.storage != MIGRATE_STORAGE_NONE)
         err_set_cause(&why, err->code, err->cause,
-                      "%s; skein leftovers lists any incomplete disk copy that remains on %.200s",
+                      "%s; skein copies or skein leftovers lists any incomplete disk copy that "
+                      "remains on %.200s",
                       err->msg, a->record->to);
     action_end(a, s, EXEC_UNDONE, SKEIN__JOURNAL_STATE__JOURNAL_UNDONE, &why,
                begun ? "undone" : "failed");

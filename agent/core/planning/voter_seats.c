@@ -43,6 +43,8 @@ static struct seat judge_voter(const struct departures *d, const struct seat_cha
         enum host_condition condition = reports_judge_by_name(d->view, d->state, d->step, host);
         return (struct seat){SEAT_AWAY, reports_describe(condition)};
     }
+    if (!view_reachable(view_find(d->view, host)))
+        return (struct seat){SEAT_AWAY, "does not answer"};
     if (!departure_host_remains(d, host))
         return (struct seat){SEAT_AWAY, "is being updated, or is about to go down"};
     return judge_running_host(change, host);

@@ -54,9 +54,7 @@ static int delete_copies(const struct cli *cli, const struct sign_args *sign, js
     }
     if (failed == 0)
         return 0;
-    return err_set(err, ERR_UNAVAILABLE,
-                   "%zu of %zu copies remain; wake a host that is in standby, and try again",
-                   failed, n);
+    return err_set(err, ERR_CONFLICT, "%zu of %zu copies remain, for the reasons above", failed, n);
 }
 
 static int prepare(const struct cli *cli, struct copies_args *a, struct err *err)

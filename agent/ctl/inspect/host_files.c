@@ -20,7 +20,7 @@ static json_t *select_files(const json_t *all, const struct file_selection *s)
 
 /* Fails unless the route's list has an item with this name or UUID. */
 static int check_name(const struct cli *cli, const char *route, const char *list, const char *noun,
-                      const char *name, struct err *err)
+                      const char *command, const char *name, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
     if (name == NULL)
@@ -32,16 +32,16 @@ static int check_name(const struct cli *cli, const char *route, const char *list
                             json_find_object_by_string(items, "uuid", name) != NULL))
         return 0;
     return err_set(err, ERR_NOT_FOUND, "there is no %s \"%.64s\"; skein %s lists the %ss", noun,
-                   name, route + strlen("/v1/"), noun);
+                   name, command, noun);
 }
 
 int host_files_check_selection(const struct cli *cli, const struct file_selection *s,
                                struct err *err)
 {
-    if (check_name(cli, "/v1/status", "sites", "site", s->site, err) < 0 ||
-        check_name(cli, "/v1/hosts", "hosts", "host", s->host, err) < 0)
+    if (check_name(cli, "/v1/status", "sites", "site", "status", s->site, err) < 0 ||
+        check_name(cli, "/v1/hosts", "hosts", "host", "host list", s->host, err) < 0)
         return -(int)err->code;
-    return check_name(cli, "/v1/vms", "vms", "VM", s->vm, err);
+    return check_name(cli, "/v1/vms", "vms", "VM", "vm list", s->vm, err);
 }
 
 int host_files_fetch(const struct cli *cli, const char *list, const struct file_selection *s,

@@ -32,6 +32,7 @@ static const char runner[] =
     "exec </dev/null >/dev/null 2>&1; "
     "(set -C; cat \"$2\" >\"$1.begun\") || exit 0; sync \"$1.begun\" \"$(dirname \"$1\")\"; "
     "signal=; trap 'signal=" TERMINATED "' TERM; "
+    "(umask 077; : >\"$1.log\"); " /* the program's output can contain secrets */
     "umask 022; cd /; SKEIN_HOST=\"$3\" SKEIN_ROLL=\"$4\" \"$0\" >\"$1.log\" 2>&1; "
     "status=$?; trap '' TERM; echo $status $signal >\"$1.new\"; sync \"$1.new\"; "
     "mv \"$1.new\" \"$1.status\"; sync \"$(dirname \"$1\")\"";

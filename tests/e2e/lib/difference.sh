@@ -36,12 +36,16 @@ add_shut_off() { # HOST VM
 # make_scribe HOST VM: from its next start, the guest writes to the first 32 MiB of its first disk (deploy/labs/lab.d/guest/scribe.c).
 make_scribe() { on "$1" "virsh dumpxml --inactive $2 | sed 's|</cmdline>| scribe=1&|' | virsh -q define /dev/stdin"; }
 console() { cat "${SKEIN_LAB_ROOT:-/var/lib/skein-lab}/$SKEIN_LAB/shared/console/$1.log"; }
-scribe_step() { console "$1" | awk '$1 == "wrote" { n = $3 } END { print n + 0 }'; }
+scribe_step() { console "$1" | awk '$1 == "wrote" && NF == 3 { n = $3 } END { print n + 0 }'; }
+scribe_has_booted() { console "$1" | awk '/boot / { found = 0 } $1 == "found" { found = 1 } END { exit !found }'; }
 scribe_is_beyond() { (($(scribe_step "$1") > $2)); }
 
 # scribe_has_lost_nothing VM: a start may find one step less, because a discard leaves no number.
+# A power cut can end a line early, and the next boot's line then continues it.
 scribe_has_lost_nothing() {
-    console "$1" | awk '$1 == "wrote" { n = $3 } $1 == "lost" || ($1 == "found" && $3 + 1 < n) { print; bad = 1 } END { exit bad }'
+    wait_until 60 scribe_has_booted "$1" || return 1
+    console "$1" | awk '$1 == "wrote" && NF == 3 { n = $3; last = $0 }
+        $1 == "lost" || ($1 == "found" && $3 + 1 < n) { print last " / " $0; bad = 1 } END { exit bad }'
 }
 
 # scribe_checks_all VM: waits until the guest has read all of its earlier writes again.

@@ -77,4 +77,5 @@ check "so would the removal of its host" prints "old moves offline from hv2 to h
     skein_on hv1 host remove --dry-run --force --directory "$PEOPLE/../pki" hv2
 check "as does a migration without a destination" migrates old
 check "with the same files" has_sums hv1 "$FILES"
+check "which no longer count as incoming copies" wait_until 30 on hv1 'test "$(grep -c old-data /var/lib/skein/files.json)" = 0'
 check "and the VM starts" virsh_on hv1 start old

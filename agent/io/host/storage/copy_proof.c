@@ -502,6 +502,14 @@ Skein__CopyProof *copy_proof_make(const char *uuid, Skein__CopyStage stage, bool
     return proof;
 }
 
+bool copy_proof_has_arrived(const char *uuid)
+{
+    struct list *l = lock_list(uuid);
+    bool has_arrived = l->durable == COPY_STAGE(ARRIVED) && l->damage.code == ERR_OK;
+    pthread_mutex_unlock(&l->lock);
+    return has_arrived;
+}
+
 void copy_proof_refuse(Skein__CopyProof *proof, Skein__CopyVerdict verdict, const char *fmt, ...)
 {
     char text[sizeof((struct err){0}).msg];

@@ -42,6 +42,9 @@ int copy_proof_expect(const char *uuid, const struct expected_copy *copies, size
  * on this host, and so may have written to an uploaded file. */
 Skein__CopyProof *copy_proof_make(const char *uuid, Skein__CopyStage stage, bool has_started);
 
+/* Returns true if the copies of the VM's latest move were proven after the VM had arrived. */
+bool copy_proof_has_arrived(const char *uuid);
+
 /* Replaces the verdict and its reason, and removes the list of proven copies. */
 void copy_proof_refuse(Skein__CopyProof *proof, Skein__CopyVerdict verdict, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));

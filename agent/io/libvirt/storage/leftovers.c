@@ -10,6 +10,7 @@
 #include "agent/core/storage/disk_check.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/probe.h"
+#include "agent/io/host/storage/copy_proof.h"
 #include "agent/io/host/storage/files.h"
 #include "agent/io/host/storage/image.h"
 #include "agent/io/host/storage/kept_copies.h"
@@ -410,9 +411,11 @@ static bool is_back_in_use(const struct observation *o, const struct file_record
     const Skein__VmDetail *vm = find_owner(o, r);
     bool arrives = r->kind == FILE_KIND_DISK_COPY || r->kind == FILE_KIND_REUSED;
     bool settled = clock_wall() - r->since >= START_GRACE;
-    if (vm == NULL || r->kind == FILE_KIND_BACKING || vm->state == SKEIN__VM_STATE__VM_INCOMING ||
-        vm->state == SKEIN__VM_STATE__VM_STOPPED)
+    if (vm == NULL || r->kind == FILE_KIND_BACKING || vm->state == SKEIN__VM_STATE__VM_INCOMING)
         return false;
+    /* A definition alone can be an old one. */
+    if (vm->state == SKEIN__VM_STATE__VM_STOPPED)
+        return arrives && !r->obsolete && copy_proof_has_arrived(r->uuid);
     /* libvirt has no job while the disks are sent by difference. */
     if (!arrives && transfer_vm_is_migrating(o->lv, r->uuid))
         return false;
