@@ -79,8 +79,11 @@ void file_copy_count_compared(const struct file_copy *c, size_t bytes)
 void file_copy_count_compressed(const struct file_copy *c, size_t removed_bytes)
 {
     pthread_mutex_lock(&c->lv->lock);
-    libvirt_find_move(c->lv, c->uuid)->files.compressed_away_bytes += removed_bytes;
+    struct libvirt_uploads *files = &libvirt_find_move(c->lv, c->uuid)->files;
+    files->compressed_away_bytes += removed_bytes;
+    int64_t wait_ns = files->limits_reading ? 0 : charge_ns(files, removed_bytes);
     pthread_mutex_unlock(&c->lv->lock);
+    sleep_ns(wait_ns);
 }
 
 uint64_t file_copy_get_unchanged_mib(const struct libvirt_uploads *files, uint64_t data_bytes)

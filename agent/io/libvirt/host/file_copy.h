@@ -48,6 +48,7 @@ void file_copy_restart(const struct file_copy *c);
  */
 void file_copy_set_comparing(const struct file_copy *c, bool is_comparing);
 void file_copy_count_compared(const struct file_copy *c, size_t bytes);
+/* The bandwidth limit counts the data before compression, so it also bounds the disks' load. */
 void file_copy_count_compressed(const struct file_copy *c, size_t removed_bytes);
 
 /* Returns how much of the files' data the destination already had. */
