@@ -14,7 +14,8 @@
 #define SETUP_LONG 10000000 /* ms: longer ones would decide alone */
 #define NEIGHBOURS 64       /* newer moves that are looked at for what ran beside one */
 #define LEAST_MS 3000       /* shorter moves are mostly that */
-#define AS_ALLOWED 80       /* per cent of the bandwidth it was given: the link is not to blame */
+#define LEAST_WITH_DISKS_MS 30000
+#define AS_ALLOWED 80 /* per cent of the bandwidth it was given: the link is not to blame */
 /* At or above this rate per connection, the CPU rather than the link may be what limits zstd. */
 #define ZSTD_CPU_BOUND_MBPS 250
 
@@ -45,6 +46,11 @@ static void add_plan(struct lessons *l, const struct plan *p)
             continue;
         /* Reading the disks took much of the time, which says nothing about the link. */
         if (r->saved_mib > 0)
+            continue;
+        /* The link idles for seconds while a move freezes and proves its disks. */
+        const struct migration_choice *how = &p->body->moves[i].how;
+        bool has_proofs = how->storage == MIGRATE_STORAGE_ALL && !how->between_sites;
+        if (has_proofs && r->ended_at_ms - r->started_at_ms < LEAST_WITH_DISKS_MS)
             continue;
         ARRAY_APPEND(l->items, l->n, l->cap,
                      (struct lesson){.plan = p,
@@ -239,9 +245,8 @@ void learn(const struct state *state, struct learnt *ret)
         add_plan(&l, p);
     ARRAY_SORT(l.items, l.n, newest_first);
     for (size_t i = 0; i < l.n; i++) {
-        const struct migration_choice *how = &l.items[i].move->how;
-        bool is_only_memory = how->storage == MIGRATE_STORAGE_NONE;
-        if (is_only_memory || (!how->between_sites && how->zstd_level == 0))
+        /* A VM's figures predict its memory, and a report does not separate that from the disks. */
+        if (l.items[i].move->how.storage == MIGRATE_STORAGE_NONE)
             teach_vm(ret, &l.items[i]);
         link_of(ret, l.items[i].move->from);
         link_of(ret, l.items[i].move->to);

@@ -262,6 +262,24 @@ static void a_limited_move_does_not_erase_what_a_drain_measured(void **state _un
     state_free(f.st);
 }
 
+static void a_disk_copy_measures_only_the_link_and_only_if_it_is_long(void **state _unused_)
+{
+    struct fixture f = {.st = state_new(&conf), .now = NOW, .copies_disks = true};
+    struct learnt l;
+    f.is_unlimited = true;
+    moved(&f, 1, "hv1", "hv2", 6000, 36);
+    learn(f.st, &l);
+    assert_null(learnt_link(&l, "hv1"));
+    learnt_done(&l);
+
+    moved(&f, 1, "hv2", "hv3", 101500, 2384);
+    learn(f.st, &l);
+    assert_in_range(learnt_link(&l, "hv2")->out_mbps, 195, 205);
+    assert_int_equal(l.n_vms, 0);
+    learnt_done(&l);
+    state_free(f.st);
+}
+
 /* Returns the unpaid charge of hv2 at this time. */
 static int64_t get_charge_gib(const struct fixture *f, msec wall)
 {
@@ -302,6 +320,7 @@ static void only_power_saving_is_charged_for_what_it_writes(void **state _unused
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_disk_copy_measures_only_the_link_and_only_if_it_is_long),
         cmocka_unit_test(only_power_saving_is_charged_for_what_it_writes),
         cmocka_unit_test(what_was_measured_is_learnt),
         cmocka_unit_test(what_moves_take_besides_copying_is_told_apart),
