@@ -204,7 +204,7 @@ static void say_why(const struct model_host *h, bool asked, const struct planner
         snprintf(a->reason, sizeof a->reason, "%s is wanted awake", h->name);
     else if (receives(r, host))
         snprintf(a->reason, sizeof a->reason,
-                 "%s is needed, because the VMs do not fit on the other hosts", h->name);
+                 "%s is needed, because the other hosts cannot take the VMs", h->name);
     else
         snprintf(a->reason, sizeof a->reason, "%s is needed for the N+%" PRId64 " reserve", h->name,
                  r->n_plus);
