@@ -166,8 +166,8 @@ static int check_no_update_is_unfinished(const struct api_context *c,
         if (api_host_update_has_failed(c->state, host))
             return err_set(err, ERR_CONFLICT,
                            "the update of %s has failed (see skein roll show); unless it was "
-                           "cancelled, repeat it with skein "
-                           "roll resume, or check that the host is fit for VMs, and run: %s",
+                           "cancelled, repeat it with skein roll resume, or check that the host is "
+                           "fit for VMs, and run: %s",
                            host, SHELL("skein restore --force %s", host));
     }
     return 0;
