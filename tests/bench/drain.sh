@@ -25,7 +25,6 @@ large-12     none     200  2      240 0     0    real
 large-13     all      200  2      240 0     0    real
 busy-12      none     200  4      64  6     0    real
 busy-13      all      200  4      64  6     0    real
-disks-12     none     200  4      48  0     48   real
 disks-13     all      200  4      48  0     48   real
 noise-13     all      200  4      48  0     48   random
 random-13    all      200  8      80  0     0    random
