@@ -7,6 +7,12 @@ static bool uses_copy(const struct sim *s)
     return !text_is(s->disks[0].used, "vm1.img");
 }
 
+/* A protected VM's disk may move only to a shared pool. */
+static void share_pool(struct sim *s)
+{
+    CODEC_SET(&s->hosts[HV4].pool, shared, true);
+}
+
 static const struct plan *request_disk_move(struct sim *s)
 {
     EXPECT(s, all_send_as(s, "cora",
@@ -133,11 +139,16 @@ static void disk_move_is_cancelled_without_hypervisor(struct sim *s)
 }
 
 const struct all_scenario all_disk_scenarios[] = {
-    {"host-returns-after-disk-move", 4, "ha", "4", .play = host_returns_after_disk_move},
-    {"user-restarts-from-old-image", 4, "ha", "4", .play = user_restarts_from_old_image},
-    {"cluster-starts-after-disk-move", 4, "ha", "4", .play = cluster_starts_after_disk_move},
-    {"host-fails-as-disk-move-ends", 4, "ha", "4", .play = host_fails_as_disk_move_ends},
-    {"host-fails-after-disk-move", 4, "ha", "4", .play = host_fails_after_disk_move},
+    {"host-returns-after-disk-move", 4, "ha", "4", .play = host_returns_after_disk_move,
+     .arrange = share_pool},
+    {"user-restarts-from-old-image", 4, "ha", "4", .play = user_restarts_from_old_image,
+     .arrange = share_pool},
+    {"cluster-starts-after-disk-move", 4, "ha", "4", .play = cluster_starts_after_disk_move,
+     .arrange = share_pool},
+    {"host-fails-as-disk-move-ends", 4, "ha", "4", .play = host_fails_as_disk_move_ends,
+     .arrange = share_pool},
+    {"host-fails-after-disk-move", 4, "ha", "4", .play = host_fails_after_disk_move,
+     .arrange = share_pool},
     {"disk-move-is-cancelled-without-hypervisor", 4, "", "4",
      .play = disk_move_is_cancelled_without_hypervisor},
     {0},

@@ -95,7 +95,6 @@ static void make_host(struct sim *s, int index)
     h->own_capability.has_can_wake = h->own_capability.can_wake = 1;
     skein__pool__init(&h->pool);
     h->pool.name = (char *)(uintptr_t)DISKS_POOL;
-    h->pool.has_shared = h->pool.shared = 1;
     h->pools[0] = &h->pool;
     h->own_capability.storage = h->pools;
     h->own_capability.n_storage = 1;
