@@ -244,7 +244,7 @@ static const struct remedy {
     {"skein ha confirm", .act = confirm_removed_host},
     {"start the VMs", .act = start_vms},
     {"skein ha acknowledge --host", .act = acknowledge_vms},
-    {"was deleted, run: skein ha acknowledge", .act = acknowledge_deleted_vm},
+    {"was deleted, run: skein ha acknowledge --force", .act = acknowledge_deleted_vm},
     {"virsh destroy and virsh start", .act = restart_panicked_vms},
     {"virsh undefine --keep-nvram --keep-tpm", .act = undefine_copies},
     {"reasons and remedies, run: skein ha status", .act = give_up_protection},

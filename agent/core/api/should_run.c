@@ -22,7 +22,7 @@ static void advise_for_missing_vm(json_t *health, const Skein__VmRecord *vm)
     json_object_set_new(
         finding, "remedy",
         json_sprintf("if %s was deleted, run: %s; otherwise define it again, and %s", vm->name,
-                     SHELL("skein ha acknowledge %s", name), text_of(finding, "remedy")));
+                     SHELL("skein ha acknowledge --force %s", name), text_of(finding, "remedy")));
 }
 
 /* One finding for the n VMs of one host. */
@@ -54,7 +54,7 @@ static void check_down_on_host(const struct api_context *c, Skein__VmRecord *con
     if (missing > 0)
         buf_addf(&text,
                  "; %zu no longer defined on any host (if a VM was deleted or has left the "
-                 "cluster, run: skein ha acknowledge VM)",
+                 "cluster, run: skein ha acknowledge --force VM)",
                  missing);
     /* Only the leader knows whether the VMs can restart, so other hosts do not promise it. */
     if (restarting > 0 && (c->duty == NULL || !leader_leads(c->duty)))

@@ -103,8 +103,7 @@ static void add_down_on_own_host(const struct vm_question *q, json_t *answer)
         vm_reasons_add_desired_state(q->vm, answer);
     else
         reasons_add(answer, "unprotected", SHELL("skein vm start %s", argument),
-                    "It should run, but has stopped without a shutdown. No restart is pending, "
-                    "because ha.crash_restarts limits the restarts within an hour.");
+                    "It should run, but has stopped without a shutdown. No restart is pending.");
     reasons_suggest(answer, SHELL("skein vm start %s", argument));
     add_findings(q->status, name, answer);
     reasons_add(answer, "advice", NULL, "To leave it off, run: %s",

@@ -159,7 +159,7 @@ static void describe_start(const struct progress_context *c, struct progress *re
         progress_set(ret, PROGRESS_INCOMPLETE, NULL,
                      "the cluster has started, but VMs are no longer defined on any host (%zu): %s",
                      missing.n, missing.text);
-        ret->remedy = "if they were deleted, run: skein ha acknowledge";
+        ret->remedy = "if they were deleted, run: skein ha acknowledge --force VM";
     } else if (unknown.n > 0) {
         progress_set(ret, PROGRESS_INCOMPLETE, NULL,
                      "the cluster has started, but VMs on hosts that do not report may be down "

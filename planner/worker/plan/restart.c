@@ -11,9 +11,9 @@
 #define HOSTS_PREVIEWED_MAX 64 /* a preview checks this many hosts, the fullest first */
 /* If the check only serves a warning, it stops once this many hosts have needed the slow search. */
 #define HARD_HOSTS_FOR_WARNING 8
-/* Each host's search reads all VMs, so a warning checks fewer hosts in a cluster with more VMs. */
-#define HOSTS_TIMES_VMS_FOR_WARNING 160000
-#define HOSTS_FOR_WARNING_MIN 8
+/* Each host's search reads all VMs, so a drain checks fewer hosts in a cluster with more VMs. */
+#define HOSTS_TIMES_VMS_FOR_DRAIN 160000
+#define HOSTS_FOR_DRAIN_MIN 8
 
 struct check {
     struct model *m;
@@ -289,9 +289,8 @@ int planning_simulate_ha_restarts(const struct plan_request *request, struct mod
     int checked = 0, most = request->every_host ? n : MIN(n, HOSTS_PREVIEWED_MAX);
     bool warns =
         request->kind == PLAN_KIND_DRAIN || request->rule != NULL || request->placed != NULL;
-    if (warns)
-        most =
-            MIN(most, MAX(HOSTS_TIMES_VMS_FOR_WARNING / MAX(m->n_vms, 1), HOSTS_FOR_WARNING_MIN));
+    if (request->kind == PLAN_KIND_DRAIN)
+        most = MIN(most, MAX(HOSTS_TIMES_VMS_FOR_DRAIN / MAX(m->n_vms, 1), HOSTS_FOR_DRAIN_MIN));
     while (checked < most && !(warns && c.hard_hosts == HARD_HOSTS_FOR_WARNING))
         if (check_host(&c, loads[checked++].host, err) < 0)
             return -(int)err->code;
