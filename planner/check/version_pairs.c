@@ -67,6 +67,23 @@ static bool vmx_fails(const json_t *vm, const json_t *from, const json_t *to)
     return !both_have;
 }
 
+static bool emulation_fails(const json_t *vm, const json_t *from, const char *running)
+{
+    const json_t *needs = json_object_get(vm, "needs");
+    if (!text_is(text(vm, "state"), "running") || !is_within(running, "0", "9"))
+        return false;
+    if (text_is(running, text(from, "qemu")) && declares_fix(from, "emulated-writes"))
+        return false;
+    if (!json_list_contains(json_object_get(from, "offers"), "accelerator:kvm"))
+        return false;
+
+    bool names_emulator = false;
+    JSON_EACH (need, needs)
+        if (starts_with(or_empty(json_string_value(need)), "emulator:"))
+            names_emulator = true;
+    return names_emulator && !json_list_contains(needs, "accelerator:kvm");
+}
+
 const char *version_pairs_copy_problem(const struct world *w, int vm, int source)
 {
     const json_t *guest = world_describe_vm(w, vm), *from = w->hosts[source].json;
@@ -95,6 +112,9 @@ const char *version_pairs_problem(const struct world *w, int vm, int source, int
 
     if (topology_fails(guest, to))
         return "the destination's libvirt rejects the VM's CPU topology (defect topology-flags)";
+    if (emulation_fails(guest, from, running))
+        return "the source's QEMU can lose memory writes of a guest without KVM (defect "
+               "emulated-writes)";
     if (multifd_fails(running, to))
         return "the destination's QEMU cannot receive from QEMU 8 or older (defect "
                "multifd-from-older)";

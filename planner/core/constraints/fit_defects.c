@@ -7,6 +7,7 @@
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 
+#define OFFER_KVM "accelerator:kvm"
 #define QEMU_REPORTS_HT "10.0"
 #define QEMU_CURRENT_MULTIFD "9.0"
 #define QEMU_LARGE_QUEUES_FIRST "10.0.13"
@@ -88,6 +89,18 @@ static enum fit_code check_vmx(const struct model_vm *vm, const struct model_hos
     return FIT_OK;
 }
 
+bool fit_defects_is_emulated_beside_kvm(const struct model_vm *vm, const struct model_host *host)
+{
+    bool is_described = false; /* every definition from libvirt names its emulator */
+    for (int i = 0; i < vm->n_needs; i++) {
+        if (text_is(vm->needs[i].offer, OFFER_KVM))
+            return false;
+        if (text_is(vm->needs[i].kind, "emulator"))
+            is_described = true;
+    }
+    return is_described && texts_contain_n(host->offers.items, host->offers.n, OFFER_KVM);
+}
+
 enum fit_code fit_defects_check_copy(const struct model *m, const struct model_vm *vm, int source,
                                      struct fit_refusal *ret)
 {
@@ -111,6 +124,11 @@ enum fit_code fit_defects_check(const struct model *m, const struct model_vm *vm
     if (rejects_topology(vm, to))
         return refuse(LIBVIRT_TOPOLOGY_FLAGS, vm, to, ret);
     const char *running = fit_running_qemu(m, vm, from);
+    if (vm->state == VM_RUNNING && fit_defects_is_emulated_beside_kvm(vm, from)) {
+        const struct defect_host software = defect_host_running(DEFECT_HOST(from), running);
+        if (defect_affects(QEMU_EMULATION_LOSES_WRITES, &software))
+            return refuse_software(QEMU_EMULATION_LOSES_WRITES, vm, from->name, &software, ret);
+    }
     if (rejects_multifd(running, to))
         return refuse(QEMU_MULTIFD_FROM_OLDER, vm, to, ret);
     if (rejects_queues(running, to))

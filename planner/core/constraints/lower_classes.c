@@ -1,6 +1,7 @@
 #include "planner/core/constraints/lower_classes.h"
 
 #include "planner/core/constraints/copy_rule.h"
+#include "planner/core/constraints/fit_defects.h"
 #include "planner/core/constraints/fit_network.h"
 #include "planner/core/constraints/fit_storage.h"
 #include "planner/core/constraints/physical_memory.h"
@@ -88,6 +89,7 @@ static void shape_key(const struct lower *l, int v, struct class_key *b)
     add_number(b, vm->implicit_ht);
     add_pointer(b, from->libvirt);
     add_strings(b, &from->fixed_defects);
+    add_number(b, fit_defects_is_emulated_beside_kvm(vm, from));
     add_strings(b, &vm->storage);
     add_strings(b, &vm->networks);
     add_number(b, fit_network_source_is_absent(from));

@@ -90,10 +90,12 @@ static const struct defect defects[DEFECT_COUNT] = {
         },
     [QEMU_EMULATION_LOSES_WRITES] =
         {
+            .name = "emulated-writes",
             .versions = {{"0", "9.0"}},
             .effect = "a migration can lose memory writes of a guest that runs without KVM",
             .reference = "QEMU commit 03bfc2188f06",
-            .response = "use KVM; skein doctor reports NO_KVM",
+            .response = "run the VM with KVM or on QEMU 9.0 or later, or migrate it while it is "
+                        "paused or shut off",
         },
     [QEMU_HIDES_ARCH_CAPABILITIES] =
         {

@@ -15,12 +15,18 @@ static json_t *draw_host(struct rng *rng, const char *name)
 {
     static const char *const libvirts[] = {NULL,     "9.9.0",  "9.10.0", "10.1.0",
                                            "10.2.0", "11.9.0", "11.10.0"};
-    static const char *const fixes[] = {
-        NULL,           "topology-flags", "vmx-flags", "multifd-from-older", "virtio-queue-size",
-        "mirror-writes"};
+    static const char *const fixes[] = {NULL,
+                                        "topology-flags",
+                                        "vmx-flags",
+                                        "multifd-from-older",
+                                        "virtio-queue-size",
+                                        "mirror-writes",
+                                        "emulated-writes"};
+    static const char *const offers[] = {NULL, "accelerator:", "accelerator:kvm"};
     const char *qemu = PICK(rng, qemus), *libvirt = PICK(rng, libvirts), *fix = PICK(rng, fixes);
-    return json_pack("{s:s, s:s*, s:s*, s:[s*]}", "name", name, "qemu", qemu, "libvirt", libvirt,
-                     "fixed_defects", fix);
+    const char *offer = PICK(rng, offers);
+    return json_pack("{s:s, s:s*, s:s*, s:[s*], s:[s*]}", "name", name, "qemu", qemu, "libvirt",
+                     libvirt, "fixed_defects", fix, "offers", offer);
 }
 
 static json_t *draw_vm(struct rng *rng)
@@ -30,9 +36,11 @@ static json_t *draw_vm(struct rng *rng)
     static const char *const flags[] = {"vmx", "aes"};
     const char *model = PICK(rng, models), *state = PICK(rng, states), *flag = PICK(rng, flags);
     const char *qemu = PICK(rng, qemus);
-    return json_pack("{s:s, s:s, s:s, s:s*, s:s*, s:[s], s:b}", "name", "v", "host", "a", "state",
-                     state, "qemu", qemu, "cpu_model", model, "cpu_features", flag, "implicit_ht",
-                     rng_below(rng, 2) == 0);
+    const char *emulator = rng_below(rng, 4) > 0 ? "emulator:/q" : NULL;
+    const char *accelerator = rng_below(rng, 2) > 0 ? "accelerator:kvm" : NULL;
+    return json_pack("{s:s, s:s, s:s, s:s*, s:s*, s:[s], s:b, s:[s*, s*]}", "name", "v", "host",
+                     "a", "state", state, "qemu", qemu, "cpu_model", model, "cpu_features", flag,
+                     "implicit_ht", rng_below(rng, 2) == 0, "needs", emulator, accelerator);
 }
 
 static void both_refuse_the_same_pairs(void **state _unused_)
@@ -67,8 +75,35 @@ static void both_refuse_the_same_pairs(void **state _unused_)
     assert_in_range(refused_copies, 800, 1500);
 }
 
+static void an_emulated_guest_stays_on_an_old_qemu(void **state _unused_)
+{
+    static const struct {
+        const char *qemu, *state, *accelerator;
+        enum fit_code code;
+    } cases[] = {
+        {"7.2.0", "running", NULL, FIT_VERSION_DEFECT},
+        {"7.2.0", "running", "accelerator:kvm", FIT_OK},
+        {"7.2.0", "paused", NULL, FIT_OK},
+        {"9.0.0", "running", NULL, FIT_OK},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_json_ json_t *doc =
+            json_pack("{s:s, s:[{s:s, s:s, s:[s]}, {s:s}], s:[{s:s, s:s, s:s, s:[s, s*]}]}",
+                      "schema", "skein.snapshot/1", "hosts", "name", "a", "qemu", cases[i].qemu,
+                      "offers", "accelerator:kvm", "name", "b", "vms", "name", "v", "host", "a",
+                      "state", cases[i].state, "needs", "emulator:/q", cases[i].accelerator);
+        _cleanup_(freep) char *text = json_dumps(doc, 0);
+        _cleanup_(model_freep) struct model *m = NULL;
+        struct err err = {0};
+        assert_ok(model_parse(text, strlen(text), &m, &err), &err);
+        assert_int_equal(fit_defects_check(m, &m->vms[0], 0, 1, NULL), cases[i].code);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(both_refuse_the_same_pairs)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(both_refuse_the_same_pairs),
+                                       cmocka_unit_test(an_emulated_guest_stays_on_an_old_qemu)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -119,7 +119,8 @@ static void examine_processor(virConnectPtr conn, struct hv_findings *f)
     if (text != NULL && strstr(text, "<domain type='kvm'") == NULL)
         finding_advise(f, "NO_KVM",
                        "enable virtualisation in the host's firmware, and load the kvm module",
-                       "KVM is not available on this host, so VMs are emulated and slow");
+                       "KVM is not available on this host, so VMs are emulated and slow; "
+                       "before QEMU 9.0, a migration can also corrupt their memory");
 }
 
 static void examine_sensors(struct sensors *sensors, struct hv_findings *f)
