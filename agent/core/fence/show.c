@@ -69,8 +69,9 @@ json_t *fence_show(const struct fence *f, const struct fence_context *c)
     const char *fencer;
     for (size_t i = 0; (fencer = fence_fencer_at(c, i)) != NULL; i++) {
         const Skein__FenceReport *report = fence_dispatch_report_of(&f->dispatch, fencer);
-        json_array_append_new(fencers, json_pack("{s:s, s:b}", "host", fencer, "reachable",
-                                                 fence_is_reachable(c, fencer)));
+        json_array_append_new(fencers,
+                              json_pack("{s:s, s:b, s:b}", "host", fencer, "reachable",
+                                        fence_is_reachable(c, fencer), "reported", report != NULL));
         for (size_t k = 0; report != NULL && k < report->n_devices; k++)
             json_array_append_new(devices, device_json(c, fencer, report->devices[k]));
     }

@@ -104,17 +104,24 @@ static void warn_of_unknown_hosts(const struct cli *cli, const json_t *devices)
     }
 }
 
+static const char *describe_fencer(const json_t *fencer)
+{
+    if (!json_path_is_true(fencer, "reachable"))
+        return " (unreachable)";
+    return json_is_false(json_at(fencer, "reported")) ? " (has not listed its devices yet)" : "";
+}
+
 static void print_list(const json_t *answer)
 {
     const json_t *drill = json_at(answer, "drill");
     _cleanup_json_ json_t *devices = without_own_devices(json_at(answer, "devices"));
     printf("Fencers:");
     JSON_EACH_AT (i, item, json_at(answer, "fencers"))
-        printf("%s %s%s", i > 0 ? "," : "", text_or(item, "host", "?"),
-               json_path_is_true(item, "reachable") ? "" : " (unreachable)");
+        printf("%s %s%s", i > 0 ? "," : "", text_or(item, "host", "?"), describe_fencer(item));
     printf("\n\n");
     if (json_array_size(devices) == 0)
-        printf("The fencers have no fence devices. To add one, see: skein fence add --help\n");
+        printf(
+            "The fencers have listed no fence devices. To add one, see: skein fence add --help\n");
     else
         print_devices(devices);
     JSON_EACH_AT (i, item, json_at(answer, "losses"))
