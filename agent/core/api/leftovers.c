@@ -1,5 +1,6 @@
 /* api/leftovers.c - GET /v1/leftovers: the files that migrations have left on the hosts. */
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/vm_lists.h"
 #include "agent/core/orders/leftover_release.h"
 #include "agent/core/sites/sites.h"
 #include "agent/core/storage/shared_files.h"
@@ -75,13 +76,12 @@ static json_t *leftover_json(const char *host, const Skein__Leftover *l)
 static json_t *kept_copy_json(const struct api_context *c, const char *host,
                               const Skein__KeptCopy *copy)
 {
-    const struct view_host *home = NULL;
-    const Skein__VmDetail *vm = view_vm(c->view, or_empty(copy->uuid), &home);
     msec since = sat_signed(copy->since_ms);
     return json_pack("{s:s, s:s?, s:s?, s:s?, s:s?, s:I, s:s, s:I}", "host", host, "vm",
-                     vm != NULL ? vm->name : NULL, "uuid", copy->uuid, "disk", copy->name, "path",
-                     copy->path, "size_mib", (json_int_t)sat_signed(copy->size_mib), "since",
-                     TIME_TEXT(since), "since_ms", (json_int_t)since);
+                     vm_lists_find_name(c, or_empty(copy->uuid)), "uuid", copy->uuid, "disk",
+                     copy->name, "path", copy->path, "size_mib",
+                     (json_int_t)sat_signed(copy->size_mib), "since", TIME_TEXT(since), "since_ms",
+                     (json_int_t)since);
 }
 
 /* Only the leader has current reports from all hosts. */

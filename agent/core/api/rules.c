@@ -2,6 +2,7 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/decisions.h"
 #include "agent/core/api/next_steps.h"
+#include "agent/core/api/vm_lists.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -10,9 +11,8 @@ static json_t *names_of(const struct api_context *c, const json_t *uuids)
 {
     json_t *list = json_array();
     JSON_EACH (uuid, uuids) {
-        const Skein__VmDetail *vm = view_vm(c->view, json_string_value(uuid), NULL);
-        json_array_append_new(list,
-                              vm != NULL && vm->name != NULL ? json_string(vm->name) : json_null());
+        const char *name = vm_lists_find_name(c, json_string_value(uuid));
+        json_array_append_new(list, name != NULL ? json_string(name) : json_null());
     }
     return list;
 }

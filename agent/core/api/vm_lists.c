@@ -20,6 +20,15 @@ void vm_names_done(struct vm_names *names)
     buf_done(&names->text);
 }
 
+const char *vm_lists_find_name(const struct api_context *c, const char *uuid)
+{
+    const Skein__VmDetail *vm = view_vm(c->view, uuid, NULL);
+    if (vm != NULL)
+        return vm->name;
+    const Skein__VmRecord *record = ha_vm(state_ha(c->state), uuid);
+    return record != NULL ? record->name : NULL;
+}
+
 const char *vm_lists_noun(size_t n)
 {
     return n == 1 ? "VM" : "VMs";

@@ -15,6 +15,9 @@ void vm_names_add(struct vm_names *names, const Skein__VmRecord *vm);
 const char *vm_names_text(struct vm_names *names); /* call it once, after the last name */
 void vm_names_done(struct vm_names *names);
 
+/* Returns the VM's name, also if its host is silent, or NULL if no such VM is known. */
+const char *vm_lists_find_name(const struct api_context *c, const char *uuid);
+
 const char *vm_lists_noun(size_t n);                 /* "VM" or "VMs" */
 void vm_lists_sort(Skein__VmRecord **vms, size_t n); /* by host and name */
 

@@ -18,15 +18,14 @@ released
 installed() { on "$1" dpkg-query -Wf '${Package} ${Version} ${Status}\n' skein skein-agent; }
 agent() { on "$2" systemctl "$1" skein-agent; } # VERB HOST
 all_hosts_are_up() { shows '[.hosts[] | select(.state == "up")] | length == 3' host list; }
-remembered() {
-    skein rule list -o json | jq -S '[.rules[] | {name, type, vms}]'
-    skein fence list -o json | jq -S '[.devices[].host] | unique'
+has_rule() {
+    shows '[.rules[] | {name, type: .rule.type, vms: (.vms | sort)}] == [{name: "apart", type: "anti-affinity", vms: ["web1", "web2"]}]' rule list
 }
+has_fence_devices() { shows '[.devices[] | select(.verified) | .host] | unique == ["hv1", "hv2", "hv3"]' fence list; }
 
 start_released_cluster
 check "a rule is added" skein rule add --type anti-affinity --should --vms web1,web2 apart
 check "the guests run" remember_guests
-remembered >"$WORK/before"
 
 installed hv1 >"$WORK/installed"
 check "a rolling upgrade is refused" is_refused_with "Stop the agents on ALL hosts" upgrade hv1
@@ -45,7 +44,9 @@ check "the agents start" together "$HOSTS" agent start
 for host in $HOSTS; do check "$host runs the new version" wait_until 30 runs_new_version "$host"; done
 check "all hosts are up" wait_until 30 all_hosts_are_up
 check "the freeze ends" skein unfreeze --yes
-check "the cluster has kept its state" eval 'remembered | diff "$WORK/before" -'
+check "the cluster has kept its rule" has_rule
+# A new leader lists a fencer's devices once the fencer has reported them.
+check "and its fence devices" wait_until 60 has_fence_devices
 
 check_undisturbed
 for host in $HOSTS; do check "the audit log of $host is whole" on "$host" skein audit verify; done

@@ -2,6 +2,8 @@
  * remedy. */
 #include "tests/unit/agent/core/api/api_fixture.h"
 
+#include "agent/core/ha/ha_priv.h"
+#include "proto/codec.h"
 #include "proto/json_read.h"
 
 static void post_rule(struct world *w, const char *fields)
@@ -62,11 +64,35 @@ static void a_violation_names_the_policy_that_is_off(void **state _unused_)
     world_free(w);
 }
 
+#define SILENT_UUID "00000000-0000-4000-8000-0000000000aa"
+
+static void a_vm_of_a_silent_host_keeps_its_name(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    Skein__DesiredState desired = SKEIN__DESIRED_STATE__INIT;
+    Skein__VmRecord record = SKEIN__VM_RECORD__INIT;
+    record.uuid = SILENT_UUID;
+    record.name = "db9";
+    record.host = "hv3";
+    record.desired = &desired;
+    ha_add_host((struct ha *)state_ha(w->state), "hv3");
+    ha_insert_vm((struct ha *)state_ha(w->state), (Skein__VmRecord *)codec_copy(&record.base));
+    post_rule(w, "\"type\":\"run-on\",\"hosts\":[\"hv1\"],\"vms\":[\"" SILENT_UUID "\"]");
+    commit_proposal(w);
+
+    call(w, "GET", "/v1/rules", NULL, NULL);
+    _cleanup_json_ json_t *answer = answered(w, 200);
+    const json_t *rule = json_array_get(json_at(answer, "rules"), 0);
+    assert_true(json_list_contains(json_at(rule, "vms"), "db9"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rules_for_groups_are_proposed),
         cmocka_unit_test(plain_rules_are_proposed),
+        cmocka_unit_test(a_vm_of_a_silent_host_keeps_its_name),
         cmocka_unit_test(a_violation_names_the_policy_that_is_off),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
