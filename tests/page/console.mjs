@@ -1,5 +1,6 @@
 // The console before real agents, as `skein console` serves it. tests/e2e/console/40-console.sh brings the cluster.
 // APPROVER and OPERATOR are the addresses of two people's consoles; hv2 is hot, DRAINED is another host.
+import { execFileSync } from 'node:child_process'
 import { chosen, go, looks, open, quiet, run, say, shows } from './browser.mjs'
 
 /** @typedef {import('./browser.mjs').Page} Page */
@@ -60,6 +61,7 @@ await run({
   },
   /** A host is drained, whose moves do not end; the plan is paused, resumed and cancelled during a freeze. */
   async work() {
+    execFileSync('bash', ['-c', 'stall_migrations_from "$DRAINED"']) // the earlier steps can have moved a VM there
     await go(operator, `#/host/${chosen('DRAINED')}`)
     await shows(operator, 'main', 'Drain host')
     await looks(operator, 'host')

@@ -15,7 +15,14 @@ export HOSTS=4
 echo 'record = { every_s = 2; };' >"$SIM_FOLDER/agent.extra"
 check "a cluster comes up" sim_of_own --hosts 4 --guests 16 --policies thermal_relief --agent-config "$SIM_FOLDER/agent.extra"
 export DRAINED=hv4
-for guest in $(world | jq -r '.guests[] | select(.host == "hv4") | .name'); do sim ctl fate "$guest" stuck >/dev/null; done
+stall_migrations_from() { # HOST
+    local guest
+    for guest in $(world | jq -r --arg host "$1" '.guests[] | select(.host == $host) | .name'); do
+        sim ctl fate "$guest" stuck || return 1
+    done
+}
+export PEOPLE REPO SIM_FOLDER
+export -f stall_migrations_from world sim record_crash as_user unprivileged
 SOCKETS=$SIM_FOLDER/clusters/test/hosts
 sshd_of_own
 PATH=$SSH_PATH:$PATH
