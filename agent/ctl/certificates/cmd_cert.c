@@ -8,12 +8,13 @@
 #include <unistd.h>
 
 #include "agent/ctl/certificates/identity_dir.h"
-#include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"
+#include "agent/ctl/common/user_context.h"
 #include "agent/ctl/common/wait_loop.h"
+#include "agent/ctl/setup/fleet.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
@@ -232,17 +233,28 @@ static int explain_no_certificate(const struct authority *a, const struct option
 static int revoke_named(struct authority *a, const struct options *o, struct err *err)
 {
     const char *name = o->host != NULL ? o->host : o->person;
+    struct err missing = {0};
     unsigned n;
     if (o->person != NULL && roster_preview_revocation(o->preview, a, name, err) < 0)
         return -(int)err->code;
+    if (o->host != NULL && name_check("host", name, err) < 0)
+        return -(int)err->code;
+    /* An issuer that cannot be asked must not delay the revocation of the known certificates. */
+    bool is_complete = o->host == NULL || fleet_collect_renewals(a, name, NULL, &missing) == 0;
     int rc = authority_revoke_named(a, name, o->person != NULL, args_now(), &n, err);
     if (rc < 0)
         return rc;
     if (n > 0)
         printf("revoked %u certificate%s of %s\n", n, n == 1 ? "" : "s", name);
+    if (!is_complete && !o->force)
+        return err_set(
+            err, missing.code,
+            "%.700s; then repeat this command, with --force if you have copied the files; "
+            "to distribute the revocations so far, run: skein cert publish",
+            missing.msg);
     if (o->host != NULL && check_host_is_revoked(a, o, err) < 0)
         return -(int)err->code;
-    return n > 0 ? 0 : explain_no_certificate(a, o, name, err);
+    return n > 0 || !is_complete ? 0 : explain_no_certificate(a, o, name, err);
 }
 
 /* Previews the revocation of a certificate if it is a user's. `which` is as for authority_revoke(),
@@ -385,7 +397,9 @@ static CLI_COMMAND(
     OPTION("--agent-only", o.agent_only, "create only the agent's key, for a host without libvirt"),
     OPTION("--from HOST:PORT", o.from, "the issuer's address; HOST must be in its certificate"),
     OPTION("--new-keys", o.new_keys, "also replace the keys (default: keep them)"),
-    OPTION("--force", o.force, "revoke a user's certificate even if high availability then stops"),
+    OPTION("--force", o.force,
+           "revoke a user's certificate even if high availability then stops,\n"
+           "or accept that an issuer cannot be asked for a host's certificates"),
     OPTION("--passphrase-file FILE", o.passphrase_file,
            "encrypt the new user's key with the first line of FILE"),
     OPTION("--public-key FILE", o.public_key,

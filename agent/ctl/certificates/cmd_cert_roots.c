@@ -4,9 +4,9 @@
 
 #include "agent/ctl/certificates/cmd_cert.h"
 #include "agent/ctl/certificates/publication.h"
-#include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
+#include "agent/ctl/common/user_context.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 #include "tls/authority/authority.h"

@@ -3,10 +3,10 @@
 
 #include "agent/ctl/certificates/cmd_cert.h"
 #include "agent/ctl/certificates/publication.h"
-#include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/user_context.h"
 #include "agent/ctl/common/windows.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"

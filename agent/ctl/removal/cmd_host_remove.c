@@ -5,6 +5,7 @@
 #include "agent/ctl/certificates/publication.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli_context.h"
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/progress_watch.h"
@@ -33,13 +34,11 @@ struct removal {
     bool dry_run, abandon, force;
     struct identity_dir dir;
     json_t *hosts;             /* owned: GET /v1/hosts */
-    json_t *issuers;           /* owned: the names of the other issuers */
     char *next_issuer;         /* owned; NULL: the issuer stays, or skein setup chooses */
     bool listed, alive;        /* as the cluster reports the host */
     bool issues, has_ssh;      /* it is an issuer; skein setup knows how to reach it */
     bool is_in_standby, wakes; /* wakes: the removal begins with a wake-up */
     bool votes, replaceable;
-    bool has_certificate; /* the directory has the one that the host uses */
     size_t voters;
     struct buf active, shut_off; /* names of its VMs */
 };
@@ -48,7 +47,6 @@ static void removal_done(struct removal *r)
 {
     identity_dir_done(&r->dir);
     json_decref(r->hosts);
-    json_decref(r->issuers);
     free(r->next_issuer);
     buf_done(&r->active);
     buf_done(&r->shut_off);
@@ -141,19 +139,12 @@ static int look_at_certificates(struct removal *r, struct err *err)
     _cleanup_json_ json_t *issued = NULL;
     bool known = false;
     int rc = authority_list(&r->dir.a, args_now(), &issued, err);
-    const json_t *host = json_find_object_by_string(json_at(r->hosts, "hosts"), "name", r->host);
-    const char *serial = text_of(host, "trust.certificate_serial");
-    r->has_certificate = json_find_object_by_string(issued, "serial", serial) != NULL;
-    r->issuers = json_object();
     JSON_EACH (crt, issued) {
-        bool own = json_path_equals(crt, "name", r->host);
-        known = known || (own && json_path_equals(crt, "use", "agent"));
-        if (!json_path_equals(crt, "use", "issuer") || !json_path_equals(crt, "status", "valid"))
+        if (!json_path_equals(crt, "name", r->host))
             continue;
-        if (own)
+        known = known || json_path_equals(crt, "use", "agent");
+        if (json_path_equals(crt, "use", "issuer") && json_path_equals(crt, "status", "valid"))
             r->issues = true;
-        else
-            json_object_set_new(r->issuers, text_or(crt, "name", ""), json_true());
     }
     r->has_ssh = fleet_knows(r->directory, r->host);
     choose_next_issuer(r);
@@ -376,24 +367,12 @@ static bool wait_until_forgotten(const struct removal *r)
                                &(struct err){0}) == 0;
 }
 
-/* An issuer keeps the only copies of the certificates that it has issued or renewed. */
 static int collect_renewals(const struct removal *r, struct err *err)
 {
-    JSON_EACH_MEMBER (issuer, unused, r->issuers) {
-        bool has_ssh = fleet_knows(r->directory, issuer);
-        if (!has_ssh && !r->has_certificate && !r->force)
-            return err_set(
-                err, ERR_CONFLICT,
-                "%s may have valid certificates from the issuer %s; copy issued/%s.*.pem "
-                "from its state directory to %s/issued (--force leaves them valid)",
-                r->host, issuer, r->host, r->directory);
-        if (has_ssh && fleet_collect_renewals(&r->dir.a, issuer, r->host, err) < 0 && !r->force)
-            return err_wrap(err,
-                            "cannot get the renewed certificates of %s from the issuer (--force "
-                            "leaves them valid)",
-                            r->host);
-    }
-    return 0;
+    const json_t *host = json_find_object_by_string(json_at(r->hosts, "hosts"), "name", r->host);
+    int rc =
+        fleet_collect_renewals(&r->dir.a, r->host, text_at(host, "trust.certificate_serial"), err);
+    return r->force ? 0 : rc;
 }
 
 static void stop_agent(const struct removal *r)
@@ -516,8 +495,9 @@ CLI_COMMAND(
     OPTION("--abandon-vms", given.abandon,
            "leave shut-off VMs, or the VMs of a dead host, on that host"),
     OPTION("--force", given.force,
-           "continue if no host can replace the voter, if the host has the only\n"
-           "copy of a fence device, or if other hosts cannot be reached over ssh;\n"
+           "continue if no host can replace the voter, if protected VMs could\n"
+           "then not be restarted, if the host has the only copy of a fence\n"
+           "device, or if other hosts cannot be reached over ssh;\n"
            "leave unknown certificates valid; do not wake a host in standby"),
     OPTION("--directory DIR", given.directory,
            "the identity directory (default: from the context)"),

@@ -55,8 +55,11 @@ bool fleet_is_issuer(const char *directory, const char *host);
 int fleet_drop(const char *directory, const char *host, struct err *err);
 /* Undoes the host's setup and stops its agent. */
 int fleet_stop(const char *directory, const char *host, struct err *err);
-/* Copies the certificates that this issuer made for the host into the identity directory. */
-int fleet_collect_renewals(const struct authority *a, const char *issuer, const char *host,
+/* An issuer keeps the only copies of the certificates that it has issued or renewed. Copies those
+ * of the host from each valid issuer into the identity directory, and fails if an issuer cannot be
+ * asked. An issuer without SSH is skipped if the directory has `serial`, the host's present
+ * certificate; pass NULL if the host is not trusted. */
+int fleet_collect_renewals(const struct authority *a, const char *host, const char *serial,
                            struct err *err);
 
 #endif

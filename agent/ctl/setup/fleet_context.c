@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/user_context.h"
 #include "agent/ctl/setup/fleet_priv.h"
 #include "proto/base/shell.h"
 

@@ -1,5 +1,7 @@
-/* fleet_leave.c - the steps of skein host remove that use ssh and skein setup's host list. */
+/* fleet_leave.c - the steps of a host's removal or revocation that use ssh and skein setup's host
+ * list. */
 
+#include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/setup/fleet_priv.h"
 #include "proto/canon.h"
 #include "tls/authority/authority_users.h"
@@ -72,8 +74,8 @@ int fleet_stop(const char *directory, const char *host, struct err *err)
                   NULL, err);
 }
 
-int fleet_collect_renewals(const struct authority *a, const char *issuer, const char *host,
-                           struct err *err)
+static int collect_from_issuer(const struct authority *a, const char *issuer, const char *host,
+                               struct err *err)
 {
     _cleanup_(freep) char *out = NULL;
     /* The host's name has passed name_check, so it needs no quoting. */
@@ -93,4 +95,36 @@ int fleet_collect_renewals(const struct authority *a, const char *issuer, const 
     }
     *err = (struct err){0};
     return 0;
+}
+
+int fleet_collect_renewals(const struct authority *a, const char *host, const char *serial,
+                           struct err *err)
+{
+    _cleanup_json_ json_t *issued = NULL, *asked = json_object();
+    struct err why;
+    int rc = authority_list(a, args_now(), &issued, err);
+    bool was_issued_here =
+        serial != NULL && json_find_object_by_string(issued, "serial", serial) != NULL;
+    JSON_EACH (crt, issued) {
+        const char *issuer = text_of(crt, "name");
+        if (!json_path_equals(crt, "use", "issuer") || !json_path_equals(crt, "status", "valid"))
+            continue;
+        /* The host's own issuer certificate is revoked with it. */
+        if (text_is(issuer, host) || json_object_get(asked, issuer) != NULL)
+            continue;
+        json_object_set_new(asked, issuer, json_true());
+        if (fleet_knows(a->directory, issuer)) {
+            if (collect_from_issuer(a, issuer, host, &why) < 0)
+                rc = err_set(err, why.code,
+                             "cannot get the renewed certificates of %s from the issuer (--force "
+                             "leaves them valid): %s",
+                             host, why.msg);
+        } else if (!was_issued_here) {
+            rc = err_set(err, ERR_CONFLICT,
+                         "%s may have valid certificates from the issuer %s; copy issued/%s.*.pem "
+                         "from its state directory to %s/issued (--force leaves them valid)",
+                         host, issuer, host, a->directory);
+        }
+    }
+    return rc;
 }

@@ -314,6 +314,8 @@ static void issuer_is_made_and_revoked(void **state)
     assert_string_equal(find_status(list, "issuer", "hv1", &serial), "valid");
     make_by_issuer();
     expect(cmd_cert, "cert list --directory @/ca @/made.pem", 0, "hv9                  valid");
+    expect(cmd_cert, "cert revoke --directory @/ca --host hv9", 1, "from the issuer hv1");
+    expect(cmd_cert, "cert revoke --directory @/ca --host hv9 --force", 0, "skein cert publish");
     expect(cmd_cert, "cert revoke --directory @/ca @/is/issuer.pem", 0, "revoked");
     expect(cmd_cert, "cert list --directory @/ca @/made.pem", 0, "hv9                  revoked");
     expect(cmd_cert, "cert revoke --directory @/ca @/is/issuer.pem", 1, "already revoked");

@@ -1,4 +1,4 @@
-#include "agent/ctl/certificates/user_context.h"
+#include "agent/ctl/common/user_context.h"
 
 #include <stdio.h>
 #include <sys/stat.h>

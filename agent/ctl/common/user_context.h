@@ -1,6 +1,6 @@
 /* user_context.h - between the identity directory and client contexts. */
-#ifndef SKEIN_AGENT_CTL_CERTIFICATES_USER_CONTEXT_H
-#define SKEIN_AGENT_CTL_CERTIFICATES_USER_CONTEXT_H
+#ifndef SKEIN_AGENT_CTL_COMMON_USER_CONTEXT_H
+#define SKEIN_AGENT_CTL_COMMON_USER_CONTEXT_H
 
 #include "agent/ctl/common/cli_context.h"
 #include "tls/authority/authority.h"
