@@ -199,7 +199,8 @@ static bool is_occupied(const struct rolling *v, const char *name, struct roll_w
         describe_absence(v, name, ret, size);
     else if (drain.code != PROGRESS_DONE) /* the program may reboot the host, so no VM may stay */
         snprintf(ret, size, "%.*s", (int)size - 1, drain.message);
-    else if (departure_check(&departures, name, DEPARTURE_UPDATE, &duty) < 0)
+    else if (departure_check(&departures, name, DEPARTURE_UPDATE, &duty) < 0 ||
+             departure_check_manager(view_find(v->view, name), &duty) < 0)
         snprintf(ret, size, "%.*s", (int)size - 1, duty.msg);
     else if (voter_seats_update_needs_handover(v->s, v->state, name) &&
              voter_seats_has_successor(&departures, name))

@@ -201,7 +201,7 @@ static Skein__Managed *managed_of(const struct node_conf *conf, const struct par
     Skein__Managed managed = SKEIN__MANAGED__INIT;
     managed.manager = (char *)conf->manager.name;
     managed.has_member = managed.member = host != NULL;
-    managed.closed = host != NULL && !host->ours ? host->closed : NULL;
+    managed.closed = host != NULL ? host->closed : NULL;
     managed.problem = problem;
     managed.rules = facts != NULL ? facts->rules : NULL;
     managed.n_rules = facts != NULL ? facts->n_rules : 0;
@@ -229,7 +229,8 @@ bool part_lay_over(const struct node_conf *conf, const struct part *part, Skein_
     }
     skein__managed__free_unpacked(detail->capability->managed, NULL);
     detail->capability->managed = managed_of(conf, part, has_vms);
+    /* If Skein has asked for the closure, the user's order defines the host's state. */
     detail->summary->has_closed = detail->summary->closed =
-        detail->capability->managed->closed != NULL;
+        detail->capability->managed->closed != NULL && !part->facts->hosts[0]->ours;
     return unsettled;
 }

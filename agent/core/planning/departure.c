@@ -112,6 +112,32 @@ static int check_manager_allows_power_off(const struct view_host *h, struct err 
                    managed->manager);
 }
 
+int departure_check_manager(const struct view_host *h, struct err *err)
+{
+    const Skein__Managed *m = h != NULL && h->capability != NULL ? h->capability->managed : NULL;
+    if (m == NULL)
+        return 0;
+    bool is_kubevirt = text_is(m->manager, MANAGER_KUBEVIRT);
+    if (!is_kubevirt && !text_is(m->manager, MANAGER_OVIRT)) /* a drain disables a Nova host */
+        return 0;
+    if (m->problem != NULL)
+        return err_set(err, ERR_UNAVAILABLE, "it is not known whether %s can start VMs on %s: %s",
+                       m->manager, h->name, m->problem);
+    if (!m->member || m->closed != NULL)
+        return 0;
+    return err_set(err, ERR_UNAVAILABLE, "%s can still start VMs on %s; %s", m->manager, h->name,
+                   is_kubevirt ? "cordon its node with kubectl cordon until the host is back"
+                               : "the engine must have it in maintenance mode");
+}
+
+/* A user's maintenance makes Skein request oVirt's maintenance mode, but it cannot cordon a node.
+ */
+static int check_node_is_cordoned(const struct view_host *h, struct err *err)
+{
+    const Skein__Managed *m = h->capability != NULL ? h->capability->managed : NULL;
+    return m != NULL && text_is(m->manager, MANAGER_KUBEVIRT) ? departure_check_manager(h, err) : 0;
+}
+
 static int check_no_duty(const struct state *state, const struct view_host *h, struct err *err)
 {
     if (is_named_fencer(state, h->name))
@@ -381,7 +407,7 @@ static int find_obstacle_to_maintenance(const struct departures *d, const struct
     if (check_storage_remains(d, h, err) < 0 || check_may_stop_other_guest(d, h, err) < 0)
         return -(int)err->code;
     if (check_no_guest_is_silent(d, h, ERR_CONFLICT, err) < 0 ||
-        check_fencer_remains(d, h->name, err) < 0)
+        check_fencer_remains(d, h->name, err) < 0 || check_node_is_cordoned(h, err) < 0)
         return -(int)err->code;
     return check_sleepers_keep_waker(d, h, err);
 }

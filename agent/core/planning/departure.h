@@ -56,6 +56,9 @@ bool departure_host_remains(const struct departures *d, const char *host);
 
 int departure_check(const struct departures *d, const char *host, enum departure_kind kind,
                     struct err *err);
+/* Fails while KubeVirt or oVirt may start VMs on the host, which may be NULL. Maintenance and an
+ * update need this once the host is empty. */
+int departure_check_manager(const struct view_host *host, struct err *err);
 /* Checks that the remaining hosts can carry the present CPU load of all VMs. */
 int departure_check_load(const struct departures *d, const char *host, enum departure_kind kind,
                          struct err *err);

@@ -56,6 +56,8 @@
       "keep the drained host on until HOST is up") \
     X(HANDOVER, "handover", WAITING, "Another host is taking over as a voter.", \
       "keep HOST on; if this lasts, check that raft.replace_after_s is not 0") \
+    X(MANAGER, "manager", WAITING, "The host is in maintenance, but its other manager can still start VMs there.", \
+      "keep HOST on; if this lasts, take it out of service in that manager") \
     X(MEMBER, "member", WAITING, "The host is empty and has no vote, but is still a member of the cluster.", \
       "if the removal was interrupted, run: skein host remove HOST") \
     X(NO_NEXT_HOST, "no-next-host", WAITING, "A rolling update cannot empty any host now, and stops if that lasts.", \

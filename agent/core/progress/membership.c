@@ -37,13 +37,26 @@ static void describe_handover(const char *host, struct progress *ret)
     progress_set(ret, PROGRESS_HANDOVER, host, "another host is taking over the vote of %s", host);
 }
 
+/* An empty host stays empty only if its other manager starts no VM there. */
+static void describe_emptiness(const struct progress_context *c, const char *host,
+                               struct progress *ret)
+{
+    const struct view_host *h = view_find(c->view, host);
+    struct err why;
+    progress_of_drain(c, host, ret);
+    if (progress_get_state(ret) != PROGRESS_STATE_SUCCEEDED && ret->code != PROGRESS_UNCONFIRMED)
+        return;
+    if (reports_are_recent(h, c->s) && departure_check_manager(h, &why) < 0)
+        progress_set(ret, PROGRESS_MANAGER, host, "%s", why.msg);
+}
+
 void progress_of_maintenance(const struct progress_context *c, const char *host,
                              struct progress *ret)
 {
     if (!is_in_maintenance(c, host))
         progress_set(ret, PROGRESS_NOT_ORDERED, host, "%s is not in maintenance", host);
     else if (!has_needed_vote(c, host))
-        progress_of_drain(c, host, ret);
+        describe_emptiness(c, host, ret);
     else if (has_quorum_without(c, host, true))
         describe_handover(host, ret);
     else

@@ -293,6 +293,36 @@ static void maintenance_stops_no_other_guest(void **state _unused_)
     expect(&f, DEPARTURE_MAINTENANCE, "Incus");
 }
 
+static void expect_manager(Skein__HostCapability *capability, const char *refusal)
+{
+    struct err err = {0};
+    departure_check_manager(&(struct view_host){.name = "hv4", .capability = capability}, &err);
+    if (refusal == NULL || strstr(err.msg, refusal) == NULL)
+        assert_string_equal(err.msg, refusal != NULL ? refusal : "");
+}
+
+static void a_manager_must_not_start_vms_on_the_host(void **state _unused_)
+{
+    struct cluster_facts f = make_facts("command");
+    Skein__Managed managed = SKEIN__MANAGED__INIT;
+    managed.manager = (char *)"KubeVirt";
+    CODEC_SET(&managed, member, 1);
+    f.hosts[3].managed = &managed;
+    expect(&f, DEPARTURE_MAINTENANCE, "kubectl cordon");
+    managed.closed = (char *)"the node is cordoned";
+    expect(&f, DEPARTURE_MAINTENANCE, NULL);
+    managed.problem = (char *)"the token has expired";
+    expect(&f, DEPARTURE_MAINTENANCE, "it is not known");
+
+    /* The maintenance itself closes a host of oVirt, so only its end waits. */
+    managed.manager = (char *)"oVirt";
+    managed.closed = managed.problem = NULL;
+    expect(&f, DEPARTURE_MAINTENANCE, NULL);
+    expect_manager(&f.hosts[3], "can still start VMs on hv4");
+    managed.closed = (char *)"its status in oVirt is maintenance";
+    expect_manager(&f.hosts[3], NULL);
+}
+
 static void a_silent_guest_keeps_its_former_host_up(void **state _unused_)
 {
     struct cluster_facts f = make_facts("command");
@@ -436,6 +466,7 @@ int main(void)
         cmocka_unit_test(the_issuer_leaves_only_briefly),
         cmocka_unit_test(only_replicated_storage_survives_an_update),
         cmocka_unit_test(maintenance_stops_no_other_guest),
+        cmocka_unit_test(a_manager_must_not_start_vms_on_the_host),
         cmocka_unit_test(a_silent_guest_keeps_its_former_host_up),
         cmocka_unit_test(a_drill_needs_the_identity_of_the_bmc),
         cmocka_unit_test(the_remaining_hosts_must_carry_the_load),
