@@ -17,7 +17,7 @@ const TEST_FAILURES = ['SKEIN_WAKE_FAILED', 'SKEIN_STANDBY_FAILED']
 const REFRESH = 15_000
 const POLICY = 'night_consolidation'
 const PAUSE_KEY = 'power.paused_until'
-const NONE_SLEEPS = 'No host can sleep now, so no power is saved. To see what is missing and set it up, run: skein power enable'
+const ENABLE = 'skein power enable'
 
 /** @param {Bmc | undefined} bmc */
 function describeBmc(bmc) {
@@ -79,16 +79,21 @@ export function savingCard(view) {
   const title = 'Power saving'
   const responses = ['/v1/policies', '/v1/power'].map((path) => callBehind(path, undefined, view.redraw, REFRESH))
   for (const response of responses) if (response === undefined || response instanceof Error) return card(title, unready(response))
-  const [{ policies }, power] = /** @type {[{policies: import('./policies.js').Policy[]}, {paused_until: string | null, hosts: {awake: Awake | null}[]}]} */ (responses)
+  const [{ policies }, power] = /** @type {[{policies: import('./policies.js').Policy[]}, {paused_until: string | null, no_saving?: string | null}]} */ (responses)
   /** @type {import('./policy.js').Shown} */
   const policy = policies.find((one) => one.name === POLICY) ?? { name: POLICY }
   const mode = policy.mode ?? 'off'
-  const noneSleeps = !power.paused_until && power.hosts.every((one) => one.awake)
-  const question = `Let ${POLICY} migrate VMs and power hosts off without approval? ${noneSleeps ? NONE_SLEEPS : 'A host sleeps only after it has passed the wake test on its page.'}`
+  const missing = power.paused_until ? [] : power.no_saving?.split('\n').map((line) => line.trim()) ?? []
+  const question = missing.length > 0
+    ? `${POLICY} saves no power yet, because ${missing.join('\n')}\n\nMake it automatic anyway?`
+    : `Let ${POLICY} migrate VMs and power hosts off without approval?`
   return card([`${title} `, badge(mode)],
     h('p', {}, policy.activity && [`${POLICY}: `, ...withPlans(policy.activity.message)]),
-    h('p', { class: 'warning' }, mode === 'auto' && noneSleeps && NONE_SLEEPS),
-    h('p', {}, mode !== 'auto' && actionButton('Switch power saving on', `auto ${POLICY}`, () => setMode(view, policy, 'auto'), question, needsRight(view, 'order')),
+    missing.length > 0 && h('div', { id: 'no-saving', class: 'warning' }, h('p', {}, `No power is saved, because ${missing[0]}`),
+      h('ul', {}, missing.slice(1).map((line) => h('li', {}, line))),
+      h('p', {}, 'To set up what is missing, and to test that the hosts wake, run: ', h('code', {}, ENABLE))),
+    h('p', {}, mode !== 'auto' && actionButton(missing.length > 0 ? 'Make the policy automatic' : 'Switch power saving on', `auto ${POLICY}`,
+      () => setMode(view, policy, 'auto'), question, needsRight(view, 'order')),
       pageButton('Parameters …', 'policy', POLICY)),
     h('div', { id: 'pause' }, pause(view, power.paused_until)))
 }

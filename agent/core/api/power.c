@@ -4,6 +4,7 @@
 #include "agent/core/planning/missed_night.h"
 #include "agent/core/planning/power_pause.h"
 #include "planner/core/constraints/sleeping_reserve.h"
+#include "planner/core/no_saving.h"
 #include "planner/core/spare_hosts.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -89,8 +90,9 @@ int api_show_power(const struct api_context *c, const struct api_request *r _unu
         json_array_append_new(hosts, host);
     }
     msec pause_end = power_pause_get_end(c->state, c->step->now.wall);
-    *ret = json_pack("{s:o, s:s?, s:o?}", "hosts", hosts, "paused_until",
-                     pause_end > 0 ? TIME_TEXT(pause_end) : NULL, "missed_night",
+    _cleanup_(freep) char *no_saving = standby_explain_why_no_host_qualifies(m);
+    *ret = json_pack("{s:o, s:s?, s:s?, s:o?}", "hosts", hosts, "no_saving", no_saving,
+                     "paused_until", pause_end > 0 ? TIME_TEXT(pause_end) : NULL, "missed_night",
                      missed_night_read_cause(state_night(c->state)));
     return 0;
 }

@@ -3,15 +3,11 @@
 #define SKEIN_AGENT_CTL_COMMON_SAVING_H
 
 #include "agent/ctl/common/cli.h"
+#include "planner/core/no_saving.h"
 #include "planner/core/standby_bound.h"
 
 /* Returns the cluster's current snapshot, or NULL if the agent does not provide one. */
 struct model *standby_fetch_cluster_snapshot(const struct cli *cli);
-
-/* Returns "no host can enter standby:", and one line for each reason. The caller frees it. */
-char *standby_describe_obstacles(const struct model *m, int64_t n_plus);
-/* Returns why no host can enter standby and how to fix that, or else NULL. The caller frees it. */
-char *standby_explain_why_no_host_qualifies(const struct model *m);
 
 /* Returns how the snapshot's policies prevent all saving, or else NULL. The caller frees it. */
 char *standby_explain_policy_veto(json_t *snapshot);

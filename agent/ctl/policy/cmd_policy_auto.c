@@ -3,7 +3,7 @@
 #include "agent/ctl/common/batch.h"
 #include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
-#include "agent/ctl/common/saving.h"
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/policy/policy_values.h"
@@ -204,8 +204,8 @@ static void warn_if_none_sleeps(const struct cli *cli, const char *policy)
     policy_values_add(cli, list);
     if (!policy_consolidates(json_array_get(list, 0)))
         return;
-    _cleanup_(model_freep) struct model *m = standby_fetch_cluster_snapshot(cli);
-    _cleanup_(freep) char *why = m != NULL ? standby_explain_why_no_host_qualifies(m) : NULL;
+    _cleanup_json_ json_t *power = fetch_optional(cli, "/v1/power");
+    const char *why = text_at(power, "no_saving");
     if (why != NULL)
         fprintf(stderr, "warning: %s saves no power yet, because %s\n", policy, why);
 }

@@ -83,6 +83,8 @@ static CLI_PLAIN_COMMAND(cmd_power_status, (.name = "power status", .formats = C
                      enabled ? "on." : "off. To switch it on, run: skein power enable");
     if (cli->format == CLI_JSON)
         return 0;
+    if (enabled && text_at(doc, "no_saving") != NULL)
+        puts("It saves nothing now, because no host can enter standby.");
     if (text_at(doc, "paused_until") != NULL)
         local_time_printf(
             stdout, "It is paused until %s. To end the pause early, run: skein power resume\n",

@@ -57,6 +57,7 @@ check "and made automatic with another parameter" admin policy auto --param max_
 check "which replaces the shadow version" policy_is balance '.shadow == null and .values.max_moves == 3 and .values.threshold == 40'
 check "and is switched off" admin policy off balance
 check "a power policy warns that no host can sleep" prints "no host can enter standby" admin policy auto night_consolidation
+check "the status claims no saving" prints "It saves nothing now" skein power status
 check "why a host is awake" why "it is a voter" "skein power enable" hv1
 check "a start time beside windows gets a warning" prints '"from" has no effect' \
     admin policy auto --param windows=22:00-05:00 --param from=23:00 night_consolidation
