@@ -47,15 +47,20 @@ static bool has_host_in_zone(const struct model *m, const json_t *hosts, const c
     return false;
 }
 
-/* Adds the approval rules whose time windows can delay each zone's evacuation. */
-static int add_window_rules(const struct cli *cli, const struct model *m, json_t *zones,
-                            struct err *err)
+/* Adds the agent's finding of a cooling failure, and for each zone the approval rules whose time
+ * windows can delay its evacuation. */
+static int add_status(const struct cli *cli, const struct model *m, json_t *doc, struct err *err)
 {
     _cleanup_json_ json_t *status = NULL;
     if (cli_call(cli, "/v1/status", NULL, &status, err) < 0)
         return -(int)err->code;
-    for (size_t i = 0; i < json_array_size(zones); i++) {
-        json_t *zone = json_array_get(zones, i), *rules = json_put_array(zone, "window_rules");
+    const json_t *failure =
+        json_find_object_by_string(json_at(status, "health"), "code", "SKEIN_COOLING_FAILURE");
+    json_put_text(doc, "cooling_failure", text_at(failure, "message"));
+    JSON_EACH (zone, json_at(doc, "zones")) {
+        json_t *rules = json_put_array(zone, "window_rules");
+        json_put_flag(zone, "cooling_failed",
+                      has_host_in_zone(m, json_at(failure, "hosts"), text_of(zone, "zone")));
         JSON_EACH (window, json_at(status, "evacuation_windows")) {
             const json_t *hosts = json_at(window, "hosts");
             if (hosts == NULL || has_host_in_zone(m, hosts, text_of(zone, "zone")))
@@ -100,6 +105,8 @@ static char *inlet_cell(const json_t *zone)
 
 static char *state_cell(const json_t *zone)
 {
+    if (json_path_is_true(zone, "cooling_failed"))
+        return xstrdup("cooling failed");
     bool is_unmeasured = !json_is_number(json_at(zone, "inlet_celsius"));
     return xstrdup(is_unmeasured && json_path_equals(zone, "state", "ok") ? "unknown"
                                                                           : text_of(zone, "state"));
@@ -111,7 +118,7 @@ static void print_zones(const json_t *zones)
         {"ZONE", .path = "zone"},
         {"STATE", .cell = state_cell},
         {"INLET", .cell = inlet_cell, .right = true},
-        {"IF ITS COOLING FAILS", .cell = survey_describe_evacuation}};
+        {"EVACUATION", .cell = survey_describe_evacuation}};
     if (json_array_size(zones) == 0) {
         puts("No host has a zone. To set one, run: skein host tag HOST "
              "failure_domain=dc1/room2/rack3");
@@ -124,8 +131,10 @@ static void print_zones(const json_t *zones)
     JSON_EACH (zone, zones) {
         const char *name = text_of(zone, "zone");
         const json_t *stay = json_array_get(json_at(zone, "stays"), 0);
+        size_t n_staying = json_array_size(json_at(zone, "stays"));
         if (stay != NULL)
-            printf("%s: %s would stay: %s\n", name, text_of(stay, "vm"), text_of(stay, "message"));
+            printf("%s: %s%s would stay: %s\n", name, text_of(stay, "vm"),
+                   n_staying > 1 ? ", for example," : "", text_of(stay, "message"));
         JSON_EACH (rule, json_at(zone, "window_rules"))
             printf("%s: the time window of approval rule %s can delay an evacuation; to prevent "
                    "that, give the rule classes other than thermal\n",
@@ -178,10 +187,12 @@ CLI_COMMAND(
     _cleanup_json_ json_t *doc = json_pack("{s:[], s:o}", "zones", "hosts", list_hosts(cli, m));
     if (forecast_zones(m, zones, json_object_get(doc, "zones"), err) < 0)
         return cli_failed(err);
-    if (snapshot == NULL && add_window_rules(cli, m, json_object_get(doc, "zones"), err) < 0)
+    if (snapshot == NULL && add_status(cli, m, doc, err) < 0)
         return cli_failed(err);
     if (cli_print_or_tidy(cli, &doc))
         return 0;
+    if (text_at(doc, "cooling_failure") != NULL)
+        printf("The cooling has failed: %s\n\n", text_at(doc, "cooling_failure"));
     print_zones(json_at(doc, "zones"));
     print_hosts(json_at(doc, "hosts"));
     return 0;

@@ -78,6 +78,7 @@ check "no VM was lost" all_guests_well
 check "one VM may be stopped" by admin vm tag vm0 power_policy=thermal_relief
 sim ctl cooling dc off
 check "without a cool room, one VM stops" eventually running_vms_are 8
+check "skein cooling reports the failure" prints "The cooling has failed" skein cooling
 check "which is the marked one" prints nowhere guest_host vm0
 sim ctl cooling dc on
 check "it starts when the air has stayed cool" eventually running_vms_are 9
