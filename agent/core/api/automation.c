@@ -187,6 +187,20 @@ static json_t *problem_json(const struct automation *a)
     return a->state == AUTOMATION_INEFFECTIVE ? api_text(a->problem.msg) : json_null();
 }
 
+/* A shutdown falls back to the built-in policy if the chosen one is manual (drain_policy.c). */
+static bool approves_shutdown_drains(const struct api_context *c, const json_t *order,
+                                     const struct automation *list, size_t n)
+{
+    const char *policy = text_of(order, "policy");
+    if (!json_path_is_true(order, "until_revoked") || text_at(order, "problem") != NULL ||
+        json_integer_at_path(order, "moves_per_hour") <= 0)
+        return false;
+    const struct automation *built_in = automation_of(list, n, ADMIN_DRAIN_POLICY);
+    if (built_in != NULL && built_in->state >= AUTOMATION_EXPIRING)
+        return text_is(policy, ADMIN_DRAIN_POLICY);
+    return planning_is_drain_policy(leader_get_planning(c->duty), policy);
+}
+
 void api_mark_orders(const struct api_context *c, json_t *orders)
 {
     _cleanup_(freep) struct automation *list = NULL;
@@ -196,6 +210,8 @@ void api_mark_orders(const struct api_context *c, json_t *orders)
         for (size_t k = 0; k < n; k++)
             if (strcmp(list[k].vote->key, json_string_value(json_object_get(o, "digest"))) == 0)
                 json_object_set_new(o, "problem", problem_json(&list[k]));
+        if (approves_shutdown_drains(c, o, list, n))
+            json_object_set_new(o, "drains_at_shutdown", json_true());
     }
 }
 

@@ -77,16 +77,21 @@ static int read_backup(const json_t *file, const struct live_cluster *live, bool
     return 0;
 }
 
-static void warn_of_stopped_policies(const struct difference *d)
+/* Returns a new list of the policies whose automation the restore stops, and warns of them. */
+static json_t *list_stopped_policies(const struct difference *d)
 {
+    json_t *names = json_array();
     JSON_EACH_MEMBER (name, after, d->changes[CONFIG_POLICY]) {
         const json_t *before = json_object_get(d->live->config.items[CONFIG_POLICY], name);
-        if (json_path_equals(before, "mode", "auto") && !json_path_equals(after, "mode", "auto"))
-            fprintf(stderr,
-                    "warning: the restore stops the automation of %s; to resume it, run "
-                    "afterwards: %s\n",
-                    name, SHELL("skein policy auto %s", name));
+        if (!json_path_equals(before, "mode", "auto") || json_path_equals(after, "mode", "auto"))
+            continue;
+        json_array_append_new(names, json_string(name));
+        fprintf(
+            stderr,
+            "warning: the restore stops the automation of %s; to resume it, run afterwards: %s\n",
+            name, SHELL("skein policy auto %s", name));
     }
+    return names;
 }
 
 json_t *config_show_restore_difference(const struct cli *cli, const json_t *file, FILE *to)
@@ -110,6 +115,6 @@ json_t *config_show_restore_difference(const struct cli *cli, const json_t *file
     fprintf(to, "\n%s\n",
             d.n_changes > 0 ? text_of(result, "diff") : "The configuration is unchanged.");
     fflush(to);
-    warn_of_stopped_policies(&d);
+    json_object_set_new(result, "stopped_policies", list_stopped_policies(&d));
     return result;
 }

@@ -6,6 +6,7 @@
 #include "agent/ctl/common/output.h"
 #include "agent/ctl/config/cmd_config_file.h"
 #include "agent/ctl/orders/cmd_cluster.h"
+#include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
 #include "proto/backup_limit.h"
@@ -121,7 +122,7 @@ CLI_COMMAND(
 
 struct restore_args {
     struct sign_args sign;
-    bool dry_run, replace, unverified, empty;
+    bool dry_run, replace, unverified, empty, force;
 };
 
 static int upload(const struct cli *cli, const struct restore_args *a, const json_t *file,
@@ -147,6 +148,17 @@ static int upload(const struct cli *cli, const struct restore_args *a, const jso
         if (sign_post(cli, signer, command, CLUSTER_ROUTE, ret, err) < 0)
             return -(int)err->code;
     }
+    return 0;
+}
+
+/* Without a difference, any standing order may end. */
+static int check_drains(const struct cli *cli, const json_t *difference, struct err *err)
+{
+    if (difference == NULL)
+        return order_check_removals(cli, "", NULL, err);
+    JSON_EACH (policy, json_at(difference, "stopped_policies"))
+        if (order_check_removals(cli, "", json_string_value(policy), err) < 0)
+            return -(int)err->code;
     return 0;
 }
 
@@ -178,6 +190,7 @@ CLI_COMMAND(
     SIGNING_OPTIONS(a.sign),
     OPTION("--dry-run", a.dry_run, "only describe the backup, and show what would change"),
     OPTION("--replace", a.replace, "overwrite the configuration of a cluster that has one"),
+    OPTION("--force", a.force, "continue even if a host's shutdown then stops its VMs"),
     OPTION("--unverified", a.unverified,
            "skip the check of the backup's signature, which fails if\n"
            "the signing host has been revoked since"),
@@ -212,6 +225,8 @@ CLI_COMMAND(
     _cleanup_json_ json_t *difference = NULL;
     if (a.dry_run || a.replace)
         difference = config_show_restore_difference(cli, file, cli_text_stream(cli));
+    if (a.replace && !a.force && check_drains(cli, difference, err) < 0)
+        return cli_failed(err);
     if (a.dry_run) {
         json_object_update(json_at(file, "backup"), difference);
         return cli_print_result(cli, json_at(file, "backup"), "Nothing was restored.\n");

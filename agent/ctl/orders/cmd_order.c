@@ -206,7 +206,7 @@ static CLI_COMMAND(
     if ((rc = cli_id(cli, "a standing order", cli->operands[0])) != 0 ||
         (rc = sign_check(cli, &args.sign)) != 0)
         return rc;
-    if (!args.force && order_check_removals(cli, cli->operands[0], err) < 0)
+    if (!args.force && order_check_removals(cli, cli->operands[0], NULL, err) < 0)
         return cli_failed(err);
     return sign_by_name(cli, &args.sign, "/v1/orders", "order-remove", "order", NULL);
 }

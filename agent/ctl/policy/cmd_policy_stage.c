@@ -476,7 +476,7 @@ void policy_print_drain_role(const struct policy_version *v)
 /* A standing order covers one version, so another version of the drain policy suspends it. */
 static int check_drains(const struct cli *cli, const char *policy, bool force, struct err *err)
 {
-    return force || !text_is(policy, "maintenance_drain") ? 0 : order_check_removals(cli, "", err);
+    return force ? 0 : order_check_removals(cli, "", policy, err);
 }
 
 static const char *const held_shadow[] = {"shadow", NULL};

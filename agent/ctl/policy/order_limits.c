@@ -79,16 +79,9 @@ int order_limits_version(const json_t *record, const char *name, const struct po
     return policy_version_check(name, params, ret, err);
 }
 
-static bool order_approves_shutdown_drains(const json_t *order)
-{
-    if (!json_path_equals(order, "policy", "maintenance_drain"))
-        return false;
-    return json_path_is_true(order, "until_revoked") && number_at(order, "moves_per_hour") > 0;
-}
-
 int order_check_removal(const json_t *order, struct err *err)
 {
-    if (!order_approves_shutdown_drains(order) || text_at(order, "problem") != NULL)
+    if (!json_path_is_true(order, "drains_at_shutdown"))
         return 0;
     return err_set(err, ERR_CONFLICT,
                    "nothing was signed, because without standing order %s, a host's shutdown stops "
@@ -96,13 +89,16 @@ int order_check_removal(const json_t *order, struct err *err)
                    text_of(order, "id"));
 }
 
-int order_check_removals(const struct cli *cli, const char *id, struct err *err)
+int order_check_removals(const struct cli *cli, const char *id, const char *policy, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
     if (cli_get(cli, "/v1/orders", &doc, err) < 0)
         return -(int)err->code;
-    JSON_EACH (order, json_object_get(doc, "orders"))
+    JSON_EACH (order, json_object_get(doc, "orders")) {
+        if (policy != NULL && !json_path_equals(order, "policy", policy))
+            continue;
         if (starts_with(text_of(order, "digest"), id) && order_check_removal(order, err) < 0)
             return -(int)err->code;
+    }
     return 0;
 }

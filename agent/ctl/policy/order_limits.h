@@ -47,7 +47,9 @@ int order_limits_version(const json_t *record, const char *name, const struct po
 
 /* Refuses to remove this entry of GET /v1/orders if it lets a host migrate its VMs at shutdown. */
 int order_check_removal(const json_t *order, struct err *err);
-/* The same for all orders whose digest begins with id. */
-int order_check_removals(const struct cli *cli, const char *id, struct err *err);
+/* The same for all orders whose digest begins with id, and only for those of `policy` unless that
+ * is NULL. */
+int order_check_removals(const struct cli *cli, const char *id, const char *policy,
+                         struct err *err);
 
 #endif

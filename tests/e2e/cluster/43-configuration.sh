@@ -85,8 +85,10 @@ check "the history has no new command" test "$(skein history -o json | grep -c a
 check "a misspelt tag gives a warning" gives 0 'did you mean storage.local' skein vm tag web1 storage_local=stay
 check "apply keeps that tag" unchanged config apply skein.yaml
 check "--prune removes it" gives 0 '- tag vm/web1 storage_local' skein config apply --yes --prune skein.yaml
+check "drains are manual in a backup" skein cluster backup before-drains.json
 check "drains become automatic" skein policy auto --yes maintenance_drain
 check "--prune does not end that" gives 1 'shutdown stops its VMs' skein config apply --yes --prune skein.yaml
+check "nor does an earlier backup" gives 1 'add --force' skein cluster restore --yes --replace before-drains.json
 check "until an admin accepts it" skein policy manual --yes --force maintenance_drain
 check "and prunes again" skein config apply --yes --prune skein.yaml
 check "a parameter changes" gives 0 '"changed": true' skein policy auto -o json --param limit=70 thermal_relief
