@@ -27,7 +27,7 @@
     /* The plan that the drain policy would make if these hosts were draining. */                  \
     X(DRAIN, "drain",                                                                              \
       "hosts concurrency fallback fallbacks shut_off waiting n_plus vms host_cpu obstacles "       \
-      "definitions",                                                                               \
+      "definitions restored",                                                                      \
       "hosts")                                                                                     \
     /* Migrations to named hosts: a user's request, a restore or a rollback. */                    \
     X(MOVES, "moves", "moves parameters copy_storage class reason", "moves")                       \
@@ -44,7 +44,8 @@
     /* The migrations that spread the VMs evenly, or those of `moves` that are still possible. */  \
     X(SPREAD, "spread", "moves copy_storage class reason", NULL)                                   \
     /* The VMs that could not restart if their host failed. */                                     \
-    X(RESTART, "restart", "hosts vms host_cpu obstacles definitions every_host rule placed", NULL)
+    X(RESTART, "restart",                                                                          \
+      "hosts vms host_cpu obstacles definitions every_host rule rules tags placed restored", NULL)
 
 enum plan_kind {
 
@@ -76,8 +77,11 @@ struct plan_request {
     const json_t *obstacles;
     bool every_host; /* false: simulate only the hosts with the most VM memory to restart */
     /* Changes that the leader makes to the snapshot before the check. */
-    const json_t *rule;   /* a placement rule; replaces any rule with the same name */
-    const json_t *placed; /* [VM in snapshot format]: each is assumed to run on its "host" */
+    const json_t *rule;     /* a placement rule; replaces any rule with the same name */
+    const json_t *rules;    /* {NAME: such a rule, or null to remove it} */
+    const json_t *tags;     /* {a tag's key in the cluster settings: its value, or null} */
+    const json_t *restored; /* [NAME]: each host is assumed to be in service */
+    const json_t *placed;   /* [VM in snapshot format]: each is assumed to run on its "host" */
     /* [VM in snapshot format]: how a VM restarts, if its definition differs from the running VM. */
     const json_t *definitions;
 

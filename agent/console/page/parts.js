@@ -136,15 +136,17 @@ export const warningText = ({ message, remedy }) => `${sentence(message)}${remed
 /**
  * Gets the agent's preview of a command, and asks the user if it has warnings. Returns the command with the revision that the user has
  * seen, or null if it would change nothing.
- * @param {View} view @param {Record<string, unknown>} command
+ * @param {View} view @param {Record<string, unknown>} command @returns {Promise<Record<string, unknown> | null>}
  */
 export async function previewed(view, command) {
-  /** @type {{changed?: boolean | null, warnings?: import('./types.js').Warning[], expected?: string | null}} */
-  const { changed, warnings = [], expected } = await call('/v1/commands/check', { command, user: view.fleet.rights.user }).catch((error) => {
+  /** @type {{changed?: boolean | null, warnings?: import('./types.js').Warning[], expected?: string | null, risks?: boolean}} */
+  const { changed, warnings = [], expected, risks } = await call('/v1/commands/check', { command, user: view.fleet.rights.user }).catch((error) => {
     if (error.message.endsWith('cannot be checked')) return {}
+    if (error.code === 'CAPACITY' && !command.force && String(command.type).startsWith('rule-')) return { risks: true }
     view.refresh() // a refusal often means that the page is out of date
     throw error
   })
+  if (risks) return previewed(view, { ...command, force: true }) // the refusal becomes a warning
   if (changed === false) return null
   const question = [...warnings.map((one) => `Warning: ${warningText(one)}.`), 'Sign it anyway?'].join('\n\n')
   if (warnings.length > 0 && !confirm(question)) throw new Error('Nothing was signed.')

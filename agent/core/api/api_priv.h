@@ -30,7 +30,8 @@ struct caller {
     uint64_t id;             /* ... and its request */
     msec arrived;            /* mono */
     msec deadline;           /* mono */
-    msec planner_by; /* mono: how long it waits for a planner to be elected; 0: not at all */
+    msec planner_by;     /* mono: how long it waits for a planner to be elected; 0: not at all */
+    bool keeps_restarts; /* its signed command has passed the check of restart_risk.h */
 };
 
 enum call_stage {
@@ -218,6 +219,18 @@ void api_placements_free(struct api_placements *p);
 
 /* ---- api/previews.c ---- */
 
+/* A preview that another route needs for its answer. */
+struct preview_question {
+    void *context;
+    /* A later step calls this once, early enough for an answer to the caller. `outcome` is NULL
+     * after a failure. */
+    void (*done)(struct api *api, struct api_context *c, const struct caller *caller, void *context,
+                 const json_t *outcome, const struct err *failure);
+    void (*abandon)(void *context); /* is called instead if the agent stops */
+};
+
+int api_ask_preview(struct api *api, struct api_context *c, const struct caller *caller,
+                    json_t *request, const struct preview_question *question, struct err *err);
 api_post api_request_preview;
 void api_previews_tick(struct api *api, struct api_context *c);
 void api_previews_free(struct api_previews *all);

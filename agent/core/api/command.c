@@ -6,6 +6,7 @@
 #include "agent/core/api/host_order_check.h"
 #include "agent/core/api/listing.h"
 #include "agent/core/api/request_check.h"
+#include "agent/core/api/restart_risk.h"
 #include "agent/core/execution/voter_wake.h"
 #include "agent/core/orders/cluster_command.h"
 #include "agent/core/orders/command_schema.h"
@@ -171,6 +172,8 @@ static int read_force(const struct api_context *c, const struct trust_command *t
         return 0;
     }
     call->is_forced = json_path_is_true(t->command, "force");
+    if (call->is_check) /* the client chooses between the member and the query when it signs */
+        return 0;
     return state_require_cluster_version(c->state, CLUSTER_VERSION_0_8, "the member \"force\"",
                                          err);
 }
@@ -220,7 +223,7 @@ static int admit_admin(const struct api_context *c, const struct trust_command *
         return -(int)err->code;
     if (order->verb == ADMIN_FREEZE && !order->keeps_ha)
         name_woken_voter(c, call->answer);
-    if (call->is_forced || call->is_check) /* a preview does not query the voters */
+    if (call->is_forced || restart_risk_is_removal(t->command)) /* its host takes no VMs again */
         return 0;
     int rc = api_check_host_order(c, order, call->caller.arrived, err);
     if (rc != -ERR_STALE)
@@ -253,7 +256,11 @@ static int admit_rule(const struct api_context *c, const struct trust_command *t
     if (rulebook_read(t, &rule, err) < 0)
         return -(int)err->code;
     call->answer = receipt(t, "rule", rule.name);
-    return api_leads(c) ? check_rule(c, &rule, err) : 0;
+    if (!api_leads(c))
+        return 0;
+    if (check_rule(c, &rule, err) < 0)
+        return -(int)err->code;
+    return read_force(c, t, call, err);
 }
 
 static int admit_token(const struct api_context *c, const struct trust_command *t,
@@ -368,11 +375,11 @@ static int admit_in_family(const struct api_context *c, const struct trust_comma
 }
 
 int api_admit_without_proposal(const struct api_context *c, const struct trust_command *t,
-                               enum command_family family, struct err *err)
+                               enum command_family family, struct call *call, struct err *err)
 {
-    struct call call = {.is_check = true};
-    int rc = admit_in_family(c, t, family, &call, err);
-    json_decref(call.answer);
+    call->is_check = true;
+    int rc = admit_in_family(c, t, family, call, err);
+    json_decref(TAKE_PTR(call->answer));
     return rc;
 }
 
@@ -405,7 +412,8 @@ static int admit(const struct api_context *c, const struct api_request *r, const
 /* Admits each command against the present state. The response does not wait for requested plans,
  * because a refusal of one plan would look like a refusal of the batch. */
 static int admit_batch(const struct api_context *c, const struct api_request *r,
-                       struct trust_command *t, struct call *call, struct err *err)
+                       struct trust_command *t, json_t *ret_commands, struct call *call,
+                       struct err *err)
 {
     _cleanup_(batch_done) struct batch batch = {0};
     _cleanup_json_ json_t *requests = json_array();
@@ -422,6 +430,7 @@ static int admit_batch(const struct api_context *c, const struct api_request *r,
         *call = blank;
         if (admit(c, &part, BATCH_ROUTE, t, call, err) < 0)
             return -(int)err->code;
+        json_array_append(ret_commands, t->command);
         bool is_request = call->answer == NULL && gate_asks_for_plan(call->verb);
         json_array_append_new(requests, is_request ? json_string(call->nonce) : json_null());
     }
@@ -496,6 +505,43 @@ static bool has_room_for(const struct api *api, const struct trust_command *t, s
     return api_can_take_routine_work(api, err);
 }
 
+/* Serves the request again, because the cluster may have changed during the check. */
+static void resume_command(struct api *api, struct api_context *c, const struct caller *caller,
+                           json_t *context, const struct restart_verdict *verdict)
+{
+    const json_t *body = json_at(context, "body");
+    const struct api_request r = {.method = "POST",
+                                  .path = text_of(context, "path"),
+                                  .query = text_of(context, "query"),
+                                  .id = "",
+                                  .body = (const uint8_t *)json_string_value(body),
+                                  .body_len = json_string_length(body)};
+    struct caller resumed = *caller;
+    resumed.keeps_restarts = verdict->refusal.code == ERR_OK;
+    if (resumed.keeps_restarts) {
+        api_command(api, c, &resumed, &r, r.path);
+        return;
+    }
+    audit_refusal(c, caller, &r, text_of(context, "person"), &verdict->refusal);
+    api_answer_err(c, caller, &verdict->refusal);
+}
+
+/* Returns true if the commands need the check of restart_risk.h, which then answers the caller. */
+static bool wait_for_restart_check(struct api *api, struct api_context *c,
+                                   const struct caller *caller, const struct api_request *r,
+                                   const char *person, const json_t *commands)
+{
+    json_t *change =
+        caller->keeps_restarts ? NULL : restart_risk_describe_commands(c, commands, false);
+    if (change == NULL)
+        return false;
+    restart_risk_judge(api, c, caller, change,
+                       json_pack("{s:s, s:s, s:s%, s:s}", "path", r->path, "query", r->query,
+                                 "body", (const char *)r->body, r->body_len, "person", person),
+                       resume_command);
+    return true;
+}
+
 /* Verified by the first agent, so that a mistake is told at once; again by the planner; and by
  * every voter when it is applied. */
 void api_command(struct api *api, struct api_context *c, const struct caller *caller,
@@ -510,8 +556,11 @@ void api_command(struct api *api, struct api_context *c, const struct caller *ca
     const struct api_request bare = detach_source(r, &attachment);
     bool is_batch = text_is(route, BATCH_ROUTE);
     size_t limit = is_batch ? BATCH_BYTES_MAX : GATE_ENVELOPE_MAX;
-    int rc = is_batch ? admit_batch(c, r, &command, &call, &err)
+    _cleanup_json_ json_t *commands = json_array();
+    int rc = is_batch ? admit_batch(c, r, &command, commands, &call, &err)
                       : admit(c, &bare, route, &command, &call, &err);
+    if (!is_batch && !call.is_forced)
+        json_array_append(commands, command.command);
     if (call.must_wait) {
         if (api_repeat_soon(api, c, caller, r, &err) < 0)
             api_answer_err(c, caller, &err);
@@ -521,7 +570,8 @@ void api_command(struct api *api, struct api_context *c, const struct caller *ca
     } else if (!has_room_for(api, &command, &err)) {
         api_answer_err(c, caller, &err);
     } else if (api_leads(c)) {
-        propose(api, c, &bare, attachment.source, &call);
+        if (!wait_for_restart_check(api, c, caller, r, command.person, commands))
+            propose(api, c, &bare, attachment.source, &call);
     } else if (api_hand_on(api, c, caller, r, false, &err) < 0) {
         api_answer_err(c, caller, &err);
     }

@@ -3,6 +3,8 @@
 #include <stdio.h>
 
 #include "agent/core/api/command_warnings.h"
+#include "agent/core/api/restart_risk.h"
+#include "agent/core/api/warnings.h"
 #include "agent/core/orders/command_schema.h"
 #include "agent/core/orders/key_roles.h"
 #include "agent/core/orders/leftover_release.h"
@@ -277,7 +279,8 @@ static int check_rollback(const struct api_context *c, const json_t *moves, stru
     return 0;
 }
 
-static int check(const struct api_context *c, const struct trust_command *t, struct err *err)
+static int check(const struct api_context *c, const struct trust_command *t, struct call *call,
+                 struct err *err)
 {
     enum command_family family;
     if (command_schema_check(t->command, err) < 0)
@@ -291,13 +294,55 @@ static int check(const struct api_context *c, const struct trust_command *t, str
     if (json_at(t->command, "source") == NULL &&
         json_dumpb(t->command, NULL, 0, JSON_COMPACT) > COMMAND_ENVELOPE_MAX)
         return err_set(err, ERR_LIMIT, "the command is larger than %u bytes", COMMAND_ENVELOPE_MAX);
-    if (api_admit_without_proposal(c, t, family, err) < 0 || key_check_tag_request(t, err) < 0)
+    if (api_admit_without_proposal(c, t, family, call, err) < 0 ||
+        key_check_tag_request(t, err) < 0)
         return -(int)err->code;
     if (tags_check_command(state_gates(c->state), t, err) < 0)
         return -(int)err->code;
     if (text_is(row->type, "rollback"))
         return check_rollback(c, json_at(t->command, "moves"), err);
     return check_tag_values(t, err);
+}
+
+/* The context has the "response" without the verdict, and "force". */
+static void answer_with_restart_risks(struct api *api _unused_, struct api_context *c,
+                                      const struct caller *caller, json_t *context,
+                                      const struct restart_verdict *verdict)
+{
+    json_t *response = json_at(context, "response");
+    if (verdict->refusal.code != ERR_OK && !json_path_is_true(context, "force")) {
+        api_answer_err(c, caller, &verdict->refusal);
+        return;
+    }
+    JSON_EACH (text, verdict->warnings)
+        api_warn(json_at(response, "warnings"), WARNING_NO_RESTART, "%s", json_string_value(text));
+    api_answer(c, caller, 200, json_incref(response));
+}
+
+/* Takes response. The restarts depend on all commands that are applied together. */
+static void answer(struct api *api, struct api_context *c, const struct caller *caller,
+                   const json_t *request, json_t *response)
+{
+    _cleanup_json_ json_t *alone = json_pack("[O]", json_at(request, "command"));
+    const json_t *batch = json_at(request, "batch");
+    json_t *change = restart_risk_describe_commands(c, batch != NULL ? batch : alone, true);
+    if (change == NULL)
+        api_answer(c, caller, 200, response);
+    else
+        restart_risk_judge(api, c, caller, change,
+                           json_pack("{s:o, s:b}", "response", response, "force",
+                                     json_path_is_true(request, "command.force")),
+                           answer_with_restart_risks);
+}
+
+static int check_batch(const json_t *batch, struct err *err)
+{
+    if (batch != NULL && !json_is_array(batch))
+        return err_set(err, ERR_INVALID, "\"batch\" must be a list of commands");
+    JSON_EACH (command, batch)
+        if (command_schema_check(command, err) < 0)
+            return err_wrap(err, "batch");
+    return 0;
 }
 
 int api_check_command(struct api *api, struct api_context *c, const struct caller *caller,
@@ -316,17 +361,20 @@ int api_check_command(struct api *api, struct api_context *c, const struct calle
                               .expires_at = TIME_MAX,
                               .command = json_at(request, "command")};
     snprintf(t.person, sizeof t.person, "%s", text_or(request, "user.name", "the user"));
-    if (check(c, &t, err) < 0) {
+    struct call call = {.caller = *caller};
+    if (check(c, &t, &call, err) < 0 || check_batch(json_at(request, "batch"), err) < 0) {
+        if (call.must_wait)
+            return api_repeat_soon(api, c, caller, r, err);
         api_answer_status(c, caller, api_status_of_command(err), err);
         return 0;
     }
     enum command_effect effect = effect_of(c, &t);
     json_t *changed =
         effect == COMMAND_DEPENDS_ON_VALUES ? json_null() : json_boolean(effect == COMMAND_CHANGES);
-    api_answer(c, caller, 200,
-               json_pack("{s:o, s:o, s:o}", "changed", changed, "warnings",
-                         effect == COMMAND_UNCHANGED ? json_array() : command_list_warnings(c, &t),
-                         "expected", revision_of_subject(c->state, t.command, c->step->now.wall)));
+    answer(api, c, caller, request,
+           json_pack("{s:o, s:o, s:o}", "changed", changed, "warnings",
+                     effect == COMMAND_UNCHANGED ? json_array() : command_list_warnings(c, &t),
+                     "expected", revision_of_subject(c->state, t.command, c->step->now.wall)));
     return 0;
 }
 

@@ -13,8 +13,9 @@ api_get api_list_commands;
 /* Refuses a settings command with a URL that no host could use. */
 int api_check_setting_urls(const struct trust_command *t, struct err *err);
 
-/* command.c: runs the checks that precede the proposal of a signed command. */
+/* command.c: runs the checks that precede the proposal of a signed command. Reads call->caller, and
+ * may set call->must_wait. */
 int api_admit_without_proposal(const struct api_context *c, const struct trust_command *t,
-                               enum command_family family, struct err *err);
+                               enum command_family family, struct call *call, struct err *err);
 
 #endif

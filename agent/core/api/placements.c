@@ -9,6 +9,7 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/placement_shortlist.h"
+#include "agent/core/api/restart_risk.h"
 #include "agent/core/base/future_snapshot.h"
 #include "agent/core/findings/defined_twice.h"
 #include "agent/core/findings/duplicate_vm.h"
@@ -42,6 +43,7 @@ struct waiting {
     struct placement_question question; /* if `done` is set, it gets the answer */
     msec deadline;                      /* mono */
     bool may_reserve;
+    bool is_forced; /* it may leave protected VMs without a host for a restart */
     bool refreshed; /* the snapshot was taken after the request arrived */
     struct shortlist shortlist;
     bool restarted; /* a host changed while the policies were consulted; this counts only once */
@@ -52,7 +54,8 @@ struct api_placements {
     struct api *api;
     struct waiting *queue;
     size_t n, cap;
-    uint64_t token; /* of the worker's run for queue[0]; 0: none */
+    uint64_t token;       /* of the worker's run for queue[0]; 0: none */
+    bool checks_restarts; /* the previous request is waiting for restart_risk.h */
 
     struct placement_model *model; /* NULL in a small cluster */
     msec model_until;              /* mono: see ON_DEMAND_HOSTS */
@@ -212,18 +215,18 @@ static void fail(struct api_placements *p, struct api_context *c, const struct e
 
 /* Reserves the answer's first n hosts. A repeated request keeps the reservation's ID, and shortens
  * the reservation only if the request has a duration. */
-static void reserve(struct api_context *c, const struct place_job *job, const json_t *request,
-                    size_t n, json_t *answer)
+static void reserve(struct api_context *c, const json_t *request, json_t *vms, size_t n,
+                    int64_t seconds, json_t *answer)
 {
     struct reservations *r = planning_reservations(leader_get_planning(c->duty));
-    msec now = c->step->now.mono, until = now + job->reserve_s * 1000;
+    msec now = c->step->now.mono, until = now + seconds * 1000;
     struct reservation_terms terms = {.id = (uint32_t)step_random(c->step)};
-    bool renewed = reservations_find(r, json_array_get(job->vms, 0), now, &terms) != NULL;
+    bool renewed = reservations_find(r, json_array_get(vms, 0), now, &terms) != NULL;
     terms.until =
         json_object_get(request, "reserve_seconds") != NULL ? until : MAX(until, terms.until);
     terms.is_group = n > 1;
     for (size_t i = 0; i < n; i++) {
-        json_t *vm = json_array_get(job->vms, i);
+        json_t *vm = json_array_get(vms, i);
         const char *host = json_string_value(json_array_get(json_object_get(answer, "hosts"), i));
         const char *before = reservations_find(r, vm, now, NULL);
         if (before != NULL && strcmp(before, host) != 0)
@@ -232,9 +235,10 @@ static void reserve(struct api_context *c, const struct place_job *job, const js
                 json_sprintf("the reservation has moved from %s to %s; use the new host", before,
                              host));
         reservations_add(r, c->view, host, vm, terms);
+        reservations_block_host_standby(r, host, 0); /* the reservation now keeps the host up */
     }
     if (renewed && n > 1) /* the group may have shrunk */
-        reservations_keep_only(r, terms.id, job->vms, now);
+        reservations_keep_only(r, terms.id, vms, now);
     char id[RESERVATION_ID_SIZE];
     reservations_id_text(terms.id, id);
     json_object_set_new(answer, "reservation", json_string(id));
@@ -242,14 +246,14 @@ static void reserve(struct api_context *c, const struct place_job *job, const js
     json_object_set_new(answer, "reserved_seconds", json_integer((terms.until - now + 999) / 1000));
 }
 
-/* Adds the placed VMs to the response, so that the client can preview their effect on HA restarts.
- * This is skipped in a large cluster, where the preview takes far longer than the placement. */
-static void describe_placed(const struct api_context *c, const struct place_job *job, size_t n,
-                            json_t *answer)
+/* Returns the change for restart_risk.h, or NULL. A large cluster is not checked, because that
+ * takes far longer than the placement. */
+static json_t *describe_restart_risk(const struct api_context *c, const struct place_job *job,
+                                     size_t n, const json_t *answer)
 {
-    if (n == 0 || ha_consent(state_ha(c->state)) == NULL || view_count(c->view) > ON_DEMAND_HOSTS)
-        return;
-    json_t *placed = json_array();
+    if (n == 0 || job->kind == PLACE_EXISTS || view_count(c->view) > ON_DEMAND_HOSTS)
+        return NULL;
+    _cleanup_json_ json_t *placed = json_array();
     for (size_t i = 0; i < n; i++) {
         json_t *vm = json_copy(json_array_get(job->vms, i));
         json_object_set(vm, "host", json_array_get(json_object_get(answer, "hosts"), i));
@@ -257,7 +261,37 @@ static void describe_placed(const struct api_context *c, const struct place_job 
             json_object_set_new(vm, "name", json_sprintf("new VM %zu", i + 1));
         json_array_append_new(placed, vm);
     }
-    json_object_set_new(answer, "placed", placed);
+    return restart_risk_describe_placement(c, placed);
+}
+
+/* `choice` has the "request", its "vms", the "answer" with their hosts, and the "seconds" for which
+ * the first "n" hosts are reserved. */
+static void send_answer(struct api *api, struct api_context *c, const struct caller *caller,
+                        const json_t *choice)
+{
+    json_t *answer = json_incref(json_at(choice, "answer"));
+    int64_t seconds = json_integer_at_path(choice, "seconds");
+    if (seconds == 0) {
+        api_answer(c, caller, 200, answer);
+        return;
+    }
+    reserve(c, json_at(choice, "request"), json_at(choice, "vms"),
+            (size_t)json_integer_at_path(choice, "n"), seconds, answer);
+    api_answer_reserved(api, c, caller, answer);
+}
+
+static void answer_with_restart_risks(struct api *api, struct api_context *c,
+                                      const struct caller *caller, json_t *choice,
+                                      const struct restart_verdict *verdict)
+{
+    bool is_refused = verdict->refusal.code != ERR_OK && !json_path_is_true(choice, "only_warns");
+    api->placements->checks_restarts = false;
+    if (is_refused || verdict->refusal.code == ERR_NOT_LEADER) {
+        api_answer_err(c, caller, &verdict->refusal);
+        return;
+    }
+    json_array_extend(json_at(choice, "answer.warnings"), json_unconst(verdict->warnings));
+    send_answer(api, c, caller, choice);
 }
 
 /* The lookup of an existing VM reserves nothing, but it still needs the VM's host. */
@@ -287,23 +321,28 @@ static void reserve_and_answer(struct api_placements *p, struct api_context *c,
         seconds = 0;
         json_object_set_new(answer, "plan", json_string(plan));
     }
-    /* The reservation now keeps each host up, so cancel any earlier request to keep it up. */
-    for (size_t i = 0; i < n && seconds > 0; i++)
-        reservations_block_host_standby(r, json_string_value(json_array_get(hosts, i)), 0);
     json_t *wake = json_object_get(answer, "wake");
     if (json_is_object(wake) && may_wake_hosts(w, job))
         planning_wake_hosts_for_placement(leader_get_planning(c->duty), c->step, c->view, c->state,
                                           wake);
-    describe_placed(c, job, n, answer);
     json_object_set_new(answer, "reserved_seconds", json_integer(0));
-    if (seconds > 0) {
-        reserve(c, job, w->request, n, answer);
-        api_answer_reserved(p->api, c, &w->caller, answer);
-    } else if (w->question.done != NULL) {
+    if (w->question.done != NULL) {
         answer_question(p, c, answer);
-    } else {
-        api_answer(c, &w->caller, 200, answer);
+        dequeue(p);
+        return;
     }
+    /* A migration adds no load to the cluster, and its plan needs an approval. */
+    bool only_warns = seconds == 0 || w->is_forced || job->kind == PLACE_MIGRATE;
+    _cleanup_json_ json_t *choice = json_pack(
+        "{s:O, s:O, s:o, s:I, s:I, s:b}", "request", w->request, "vms", job->vms, "answer", answer,
+        "n", (json_int_t)n, "seconds", (json_int_t)seconds, "only_warns", only_warns);
+    json_t *change = describe_restart_risk(c, job, n, answer);
+    p->checks_restarts = change != NULL;
+    if (change != NULL)
+        restart_risk_judge(p->api, c, &w->caller, change, TAKE_PTR(choice),
+                           answer_with_restart_risks);
+    else
+        send_answer(p->api, c, &w->caller, choice);
     dequeue(p);
 }
 
@@ -607,7 +646,7 @@ void api_placements_tick(struct api *api, struct api_context *c)
                     "the policies did not judge the placement in time; try again, or use "
                     "--ignore-policies");
             fail(p, c, &err);
-        } else if (p->token != 0 || !serve_first(p, c)) {
+        } else if (p->token != 0 || p->checks_restarts || !serve_first(p, c)) {
             return;
         }
     }
@@ -679,6 +718,9 @@ int api_placement(struct api *api, struct api_context *c, const struct caller *c
                        "the placement request must be a JSON object of at most 64 KiB");
     if (canon_parse((const char *)r->body, r->body_len, "placement request", &w.request, err) < 0)
         return -(int)err->code;
+    w.is_forced = json_path_is_true(w.request, "force");
+    if (json_is_boolean(json_at(w.request, "force"))) /* the planner refuses any other value */
+        json_object_del(w.request, "force");
     ARRAY_APPEND(p->queue, p->n, p->cap, w);
     api_placements_tick(api, c);
     return 0;

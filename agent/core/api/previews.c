@@ -26,6 +26,7 @@
 #define MANIFESTS_MAX 128        /* twice the number of policies */
 #define REQUEST_MAX (512u << 10) /* bytes; a request can list the UUIDs of 13,000 VMs */
 #define PENDING_MARGIN_MS 3000   /* reply "pending" this long before the caller's deadline */
+#define QUESTION_MARGIN_MS 1000  /* the same for another route's question, which then fails */
 #define RETURN_MS 10000          /* how long a preview is kept for the caller to ask again */
 /* How long a preview waits for a new leader to receive the VM lists of all hosts. */
 #define REPORTS_WAIT_MS 6000
@@ -36,7 +37,8 @@ struct preview {
     json_t *source; /* for the kind "version": the policy source with the new parameters */
     struct caller caller;
     bool has_caller;
-    msec since;      /* monotonic time at which the first request arrived */
+    struct preview_question question; /* if `done` is set, it gets the result */
+    msec since;                       /* monotonic time at which the first request arrived */
     msec kept_until; /* monotonic time at which the preview expires if no caller waits */
     unsigned n_repeats;
     uint64_t token; /* identifies the worker's job; 0 if no job is running */
@@ -54,6 +56,8 @@ static void drop(struct api_previews *all, size_t i)
 {
     json_decref(all->items[i].request);
     json_decref(all->items[i].source);
+    if (all->items[i].question.done != NULL)
+        all->items[i].question.abandon(all->items[i].question.context);
     json_decref(all->items[i].outcome);
     memmove(&all->items[i], &all->items[i + 1], (--all->n - i) * sizeof *all->items);
 }
@@ -196,6 +200,8 @@ static bool tend(struct api_previews *all, struct preview *p, struct api_context
     }
     if (may_begin(all, p, c))
         begin(p, c);
+    if (p->question.done != NULL)
+        return false;
     if (p->has_ended && p->outcome != NULL) {
         api_answer(c, &p->caller, 200, TAKE_PTR(p->outcome));
     } else if (p->has_ended) {
@@ -208,8 +214,38 @@ static bool tend(struct api_previews *all, struct preview *p, struct api_context
     return p->has_ended;
 }
 
+static struct preview *find_due_question(struct api_previews *all, msec now)
+{
+    for (size_t i = 0; all != NULL && i < all->n; i++) {
+        struct preview *p = &all->items[i];
+        if (p->question.done != NULL &&
+            (p->has_ended || now >= p->caller.deadline - QUESTION_MARGIN_MS))
+            return p;
+    }
+    return NULL;
+}
+
+/* The handler may ask for further previews, so the question first leaves the queue's entry. */
+static void answer_question(struct api *api, struct api_context *c, struct preview *p)
+{
+    struct preview asked = *p;
+    _cleanup_json_ json_t *outcome = TAKE_PTR(p->outcome);
+    p->question.done = NULL;
+    p->has_caller = false;
+    p->has_ended = true;
+    if (!api_leads(c))
+        err_set(&asked.failure, ERR_NOT_LEADER, "the leader has changed");
+    else if (!asked.has_ended)
+        err_set(&asked.failure, ERR_TIMEOUT, "the worker did not answer in time");
+    bool has_failed = asked.failure.code != ERR_OK;
+    asked.question.done(api, c, &asked.caller, asked.question.context, has_failed ? NULL : outcome,
+                        &asked.failure);
+}
+
 void api_previews_tick(struct api *api, struct api_context *c)
 {
+    for (struct preview *p; (p = find_due_question(api->previews, c->step->now.mono)) != NULL;)
+        answer_question(api, c, p);
     struct api_previews *all = api->previews;
     for (size_t i = 0; all != NULL && i < all->n;) {
         if (tend(all, &all->items[i], c))
@@ -301,12 +337,14 @@ bool api_on_preview_result(struct api *api, struct api_context *c, uint64_t toke
         }
         if (failure->code == ERR_OK && p->outcome == NULL)
             err_set(&p->failure, ERR_INTERNAL, "the worker returned no preview");
-        leader_filter_preexisting_ha_risks(c->duty, p->request, p->outcome);
+        if (p->question.done == NULL) /* restart_risk.c makes its own comparison */
+            leader_filter_preexisting_ha_risks(c->duty, p->request, p->outcome);
         if (p->outcome != NULL && json_path_equals(p->request, "kind", "drain")) {
             add_unlisted_hosts(c, p);
             add_drain_warnings(c, p);
         }
         api_previews_tick(api, c);
+        api_placements_tick(api, c); /* the next placement may have waited for this preview */
         return true;
     }
     return false;
@@ -340,6 +378,33 @@ static int read_request(const struct api_request *r, json_t **ret, bool *ret_is_
     return 0;
 }
 
+/* Returns the new entry, which has a reference to the request, or NULL if the queue is full. */
+static struct preview *append(struct api *api, const struct api_context *c, json_t *request,
+                              struct err *err)
+{
+    if (api->previews == NULL)
+        api->previews = xcalloc(1, sizeof *api->previews);
+    struct api_previews *all = api->previews;
+    if (all->n >= shared_limit_max(SHARED_PREVIEWS, json_path_equals(request, "kind", "drain"))) {
+        err_set(err, ERR_LIMIT, "%zu previews are already waiting; try again", all->n);
+        return NULL;
+    }
+    all->items[all->n] =
+        (struct preview){.request = json_incref(request), .since = c->step->now.mono};
+    return &all->items[all->n++];
+}
+
+/* Returns the preview for which a caller of this request has got "pending", or NULL. */
+static struct preview *find_pending(struct api_previews *all, const json_t *request)
+{
+    for (size_t i = 0; all != NULL && i < all->n; i++) {
+        struct preview *p = &all->items[i];
+        if (!p->has_caller && p->kept_until != 0 && json_equal(p->request, request))
+            return p;
+    }
+    return NULL;
+}
+
 static int enqueue(struct api *api, const struct api_context *c, const struct caller *caller,
                    const struct api_request *r, struct err *err)
 {
@@ -347,21 +412,26 @@ static int enqueue(struct api *api, const struct api_context *c, const struct ca
     bool is_forecast = false;
     if (read_request(r, &request, &is_forecast, err) < 0)
         return -(int)err->code;
-    if (api->previews == NULL)
-        api->previews = xcalloc(1, sizeof *api->previews);
-    struct api_previews *all = api->previews;
-    struct preview *p = all->items;
-    while (p < all->items + all->n && (p->has_caller || !json_equal(p->request, request)))
-        p++;
-    if (p == all->items + all->n) {
-        if (all->n >= shared_limit_max(SHARED_PREVIEWS, json_path_equals(request, "kind", "drain")))
-            return err_set(err, ERR_LIMIT, "%zu previews are already waiting; try again", all->n);
-        *p = (struct preview){
-            .request = TAKE_PTR(request), .is_forecast = is_forecast, .since = c->step->now.mono};
-        all->n++;
-    }
+    struct preview *p = find_pending(api->previews, request);
+    if (p == NULL && (p = append(api, c, request, err)) == NULL)
+        return -(int)err->code;
+    p->is_forecast = is_forecast;
     p->caller = *caller;
     p->has_caller = true;
+    return 0;
+}
+
+int api_ask_preview(struct api *api, struct api_context *c, const struct caller *caller,
+                    json_t *request, const struct preview_question *question, struct err *err)
+{
+    struct preview *p = append(api, c, request, err);
+    if (p == NULL)
+        return -(int)err->code;
+    p->caller = *caller;
+    p->has_caller = true;
+    p->question = *question;
+    if (may_begin(api->previews, p, c))
+        begin(p, c);
     return 0;
 }
 

@@ -26,6 +26,7 @@
     X(ABANDONS_VMS, "abandons-vms", "once a VM's host is up, run: skein vm start VM") \
     X(HOST_LOST, "host-lost", \
       "when it returns, check that it does not start the VMs that were restarted elsewhere") \
+    X(NO_RESTART, "no-restart", NULL) \
     X(OVERRIDES_HOLD, "overrides-hold", NULL) \
     X(HOST_CLOSED, "host-closed", NULL) \
     X(PAUSES_DRAIN, "pauses-drain", NULL) \

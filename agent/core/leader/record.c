@@ -139,8 +139,8 @@ static void audit_rule(struct step *s, const struct state_change *c)
     static const char *const events[] = {[RULEBOOK_ADD] = "rule.added",
                                          [RULEBOOK_REMOVE] = "rule.removed",
                                          [RULEBOOK_SET] = "rule.changed"};
-    effect_audit(s, events[c->rule], "{s:s, s:s, s:s}", "who", c->who, "rule", c->about, "reason",
-                 c->reason);
+    effect_audit(s, events[c->rule], "{s:s, s:s, s:s, s:o*}", "who", c->who, "rule", c->about,
+                 "reason", c->reason, "forced", c->is_forced ? json_true() : NULL);
 }
 
 static void audit_roll(struct step *s, const struct state *state, const struct state_change *c)

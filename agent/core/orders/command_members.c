@@ -330,10 +330,13 @@ MEMBERS(rule_members,
 
 #define RULE OBJECT("rule", "The placement rule, of at most 8 KiB.", REQUIRED, .members = rule_members)
 
-MEMBERS(rule_add_members, RULE);
+#define RULE_FORCE FLAG("force", "Continue even if protected VMs could then not be restarted.")
+
+MEMBERS(rule_add_members, RULE, RULE_FORCE);
 
 MEMBERS(rule_set_members,
     RULE,
+    RULE_FORCE,
     EXPECTED,
     TEXT("suspend", "Suspend the rule, or make it a preference.", .choices = "off should"),
     COUNT("seconds", RULEBOOK_SUSPEND_MAX_S, "With suspend: its duration (default: no end)."));

@@ -2,6 +2,7 @@
 #include "agent/core/planning/planning.h"
 #include "agent/core/restart/restart_plan.h"
 #include "planner/core/model/fleet_json.h"
+#include "planner/core/model/tag_key.h"
 #include "planner/core/plan_request.h"
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
@@ -84,13 +85,43 @@ void planning_add_protected_vms_to_request(const struct state *state, json_t *re
     }
 }
 
-static void assume_rule(json_t *snapshot, const json_t *rule)
+/* Removes the rule if `rule` is JSON's null. */
+static void assume_rule(json_t *snapshot, const char *name, const json_t *rule)
 {
     json_t *rules = json_put_array(snapshot, "rules");
     for (size_t i = json_array_size(rules); i-- > 0;)
-        if (json_path_equals(json_array_get(rules, i), "name", text_of(rule, "name")))
+        if (json_path_equals(json_array_get(rules, i), "name", name))
             json_array_remove(rules, i);
-    json_array_append_new(rules, json_deep_copy(rule));
+    if (!json_is_null(rule))
+        json_array_append_new(rules, json_deep_copy(rule));
+}
+
+/* Removes the tag if `value` is NULL. */
+static void replace_tag(struct fleet_model *fleet, struct model_tags *tags, const char *key,
+                        const char *value)
+{
+    struct model_tags changed = {0};
+    for (int i = 0; i < tags->n; i++)
+        if (strcmp(tags->items[i].key, key) != 0)
+            fleet_set_tag(fleet, &changed, tags->items[i].key, tags->items[i].value);
+    if (value != NULL)
+        fleet_set_tag(fleet, &changed, fleet_copy_text(fleet, key), fleet_copy_text(fleet, value));
+    *tags = changed;
+}
+
+static void assume_tag(struct fleet_model *fleet, const char *setting, const char *value)
+{
+    struct tag_key tag;
+    if (!tag_setting_parse(setting, &tag))
+        return;
+    struct model_vm *vm = tag.kind == TAG_VM ? fleet_find_vm(fleet, tag.id) : NULL;
+    struct model_host *host = tag.kind == TAG_HOST ? fleet_find_host(fleet, tag.id) : NULL;
+    if (vm != NULL)
+        replace_tag(fleet, &vm->tags, tag.key, value);
+    if (host != NULL)
+        replace_tag(fleet, &host->tags, tag.key, value);
+    if (host != NULL && value != NULL && text_is(tag.key, TAG_FAILURE_DOMAIN))
+        host->failure_domain = fleet_copy_text(fleet, value);
 }
 
 int planning_apply_what_if_changes(struct fleet_model *fleet, const struct plan_request *request,
@@ -99,7 +130,16 @@ int planning_apply_what_if_changes(struct fleet_model *fleet, const struct plan_
     if (json_array_size(request->definitions) > 0)
         json_object_set_new(fleet->terms, "definitions", json_deep_copy(request->definitions));
     if (request->rule != NULL)
-        assume_rule(fleet->terms, request->rule);
+        assume_rule(fleet->terms, text_of(request->rule, "name"), request->rule);
+    JSON_EACH_MEMBER (name, rule, request->rules)
+        assume_rule(fleet->terms, name, rule);
+    JSON_EACH_MEMBER (setting, value, request->tags)
+        assume_tag(fleet, setting, json_string_value(value));
+    JSON_EACH (name, request->restored) {
+        struct model_host *host = fleet_find_host(fleet, json_string_value(name));
+        if (host != NULL)
+            host->state = HOST_UP;
+    }
     JSON_EACH (vm, request->placed)
         if (fleet_assume_vm(fleet, vm, text_at(vm, "host"), VM_RUNNING, err) < 0)
             return err_wrap(err, "placed");

@@ -612,6 +612,7 @@ static int apply_rule(struct state *st, const struct trust_command *t,
         return -(int)err->code;
     note_applied(st, STATE_RULE, c.name, c.reason);
     st->last.rule = c.verb;
+    st->last.is_forced = json_is_true(json_object_get(t->command, "force"));
     return 0;
 }
 

@@ -2,11 +2,11 @@
 #include <strings.h>
 #include <sys/random.h>
 
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/listing.h"
 #include "agent/ctl/common/output.h"
-#include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/show/table.h"
 #include "proto/base/names.h"
 #include "proto/base/shell.h"
@@ -159,7 +159,7 @@ static int create(const struct cli *cli, const struct create_args *a, struct err
     if (command == NULL)
         return err_set(err, ERR_INVALID, "--host, --role, --dns or --ip is not UTF-8");
     if (a->dry_run) {
-        host_order_dry_run(command);
+        command_print_unsigned(command);
         json_decref(command);
         return 0;
     }

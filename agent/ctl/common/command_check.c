@@ -21,10 +21,11 @@ int command_check_find_user(const struct cli *cli, const struct signer *signer, 
     return 0;
 }
 
-int command_check(const struct cli *cli, json_t *user, json_t *command, json_t **ret,
+int command_check(const struct cli *cli, json_t *user, json_t *command, json_t *batch, json_t **ret,
                   struct err *err)
 {
-    _cleanup_json_ json_t *request = json_pack("{s:O?, s:O*}", "command", command, "user", user);
+    _cleanup_json_ json_t *request =
+        json_pack("{s:O?, s:O*, s:O*}", "command", command, "user", user, "batch", batch);
     _cleanup_(freep) char *body = json_dumps(request, JSON_COMPACT);
     return cli_call(cli, "/v1/commands/check", body, ret, err);
 }
@@ -47,7 +48,7 @@ static json_t *fetch_preview(const struct cli *cli, const struct signer *signer,
     json_t *preview = NULL;
     struct err ignored;
     if (command_check_find_user(cli, signer, &user, &ignored) == 0)
-        command_check(cli, user, command, &preview, &ignored);
+        command_check(cli, user, command, NULL, &preview, &ignored);
     return preview;
 }
 
@@ -104,9 +105,25 @@ int command_preview(const struct cli *cli, const struct signer *signer, json_t *
 int command_preview_unsigned(const struct cli *cli, json_t *command, struct err *err)
 {
     _cleanup_json_ json_t *preview = NULL;
-    if (command_check(cli, NULL, command, &preview, err) < 0)
+    if (command_check(cli, NULL, command, NULL, &preview, err) < 0)
         return -(int)err->code;
     command_print_warnings(json_at(preview, "warnings"));
+    return 0;
+}
+
+void command_print_unsigned(const json_t *command)
+{
+    _cleanup_(freep) char *text = json_dumps(command, JSON_COMPACT | JSON_SORT_KEYS);
+    printf("would sign: %s\n", text != NULL ? text : "?");
+}
+
+int command_dry_run(const struct cli *cli, json_t *command, bool force, struct err *err)
+{
+    if (force)
+        json_put_flag(command, "force", true);
+    if (command_preview_unsigned(cli, command, err) < 0)
+        return -(int)err->code;
+    command_print_unsigned(command);
     return 0;
 }
 

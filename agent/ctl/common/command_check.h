@@ -7,8 +7,9 @@
 /* Returns the signer's entry in the roster, with "name" and "roles". */
 int command_check_find_user(const struct cli *cli, const struct signer *signer, json_t **ret,
                             struct err *err);
-/* Fails if the leader would refuse the command from this user, or from an admin if user is NULL. */
-int command_check(const struct cli *cli, json_t *user, json_t *command, json_t **ret,
+/* Fails if the leader would refuse the command from this user, or from an admin if user is NULL. If
+ * `batch` is set, the leader judges the restarts of protected VMs with these commands instead. */
+int command_check(const struct cli *cli, json_t *user, json_t *command, json_t *batch, json_t **ret,
                   struct err *err);
 
 /* Returns true if the signer may send the command, and it would change nothing. After any doubt or
@@ -23,6 +24,10 @@ int command_preview(const struct cli *cli, const struct signer *signer, json_t *
                     struct err *err);
 /* For a dry run: prints the warnings that an admin would get, or fails with the refusal. */
 int command_preview_unsigned(const struct cli *cli, json_t *command, struct err *err);
+/* Prints the command that would be signed. */
+void command_print_unsigned(const json_t *command);
+/* Does both. With `force`, the leader skips its safety checks. */
+int command_dry_run(const struct cli *cli, json_t *command, bool force, struct err *err);
 /* Returns a new response with "changed": false, in place of that of an unchanged command. */
 json_t *command_unchanged_response(const struct signer *signer, const json_t *command);
 /* Like sign_post(), but after command_preview(). See "changed" in *ret. */

@@ -8,7 +8,6 @@
 #include "agent/ctl/common/storage_needs.h"
 #include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/config/cmd_config_file.h"
-#include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/show/table.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
@@ -301,6 +300,22 @@ static int read_values(const struct cli *cli, bool dry_run, json_t *values, stru
     return 0;
 }
 
+/* A dry run reads no standard input, so the leader cannot check the value "-". */
+static int preview_change(const struct cli *cli, json_t *values, struct err *err)
+{
+    _cleanup_json_ json_t *known = json_object();
+    _cleanup_json_ json_t *command = json_pack("{s:s, s:O}", "type", "config-set", "values", known);
+    JSON_EACH_MEMBER (key, value, values)
+        if (!text_is(json_string_value(value), "-"))
+            json_object_set(known, key, value);
+    if (json_object_size(known) > 0 && command_preview_unsigned(cli, command, err) < 0)
+        return -(int)err->code;
+    json_object_update(known, values);
+    command_print_unsigned(command);
+    storage_warn_if_copies_are_allowed(values);
+    return 0;
+}
+
 struct set_args {
     struct sign_args sign;
     bool no_test, dry_run;
@@ -318,9 +333,7 @@ static CLI_COMMAND(
     "slack:URL, teams:URL, mattermost:URL, ntfy:URL, mail:ADDRESS, or a URL that accepts JSON.\n"
     "A receiver is stored only if it accepts a test notification.\n\n",
     OPTION("--no-test", a.no_test, "store a receiver without sending a test notification"),
-    OPTION("--dry-run", a.dry_run,
-           "show the command without signing or sending it; the agent checks\n"
-           "keys and values only when it receives them"),
+    OPTION("--dry-run", a.dry_run, "show the command and the leader's preview, without signing it"),
     SIGNING_OPTIONS(a.sign),
     EXAMPLES("  skein config set notices.to slack:https://hooks.slack.com/services/T0/B0/XXXX\n"
              "  skein config set notices.to.oncall - <webhook.txt\n"
@@ -332,12 +345,8 @@ static CLI_COMMAND(
         return rc;
     if (read_values(cli, a.dry_run, values, err) < 0)
         return cli_usage(cli, "%s", err->msg);
-    if (a.dry_run) {
-        _cleanup_json_ json_t *command =
-            json_pack("{s:s, s:O}", "type", "config-set", "values", values);
-        host_order_dry_run(command);
-        return 0;
-    }
+    if (a.dry_run)
+        return preview_change(cli, values, err) < 0 ? cli_failed(err) : 0;
     return change(cli, &a.sign, values, !a.no_test, err) < 0 ? cli_failed(err) : 0;
 }
 

@@ -6,11 +6,14 @@
 #include "agent/ctl/config/bmcs.h"
 #include "agent/ctl/config/cmd_config_file.h"
 #include "agent/ctl/config/difference.h"
+#include "agent/ctl/orders/force.h"
 #include "agent/ctl/policy/order_limits.h"
+#include "agent/ctl/show/text.h"
 #include "proto/json_write.h"
 
 #define RULES_MAX 500 /* the limits of the voters, which a check of one command cannot see */
 #define POLICIES_MAX 64
+#define PREVIEW_BYTES (160u << 10) /* the leader judges a larger change only once it is signed */
 
 /* As for diff(1) and kubectl diff. */
 enum { DIFF_SAME = 0, DIFF_DRIFT = 1, DIFF_ERROR = 2 };
@@ -18,7 +21,7 @@ enum { DIFF_SAME = 0, DIFF_DRIFT = 1, DIFF_ERROR = 2 };
 struct apply_args {
     struct sign_args sign;
     const char *file;
-    bool prune, dry_run;
+    bool prune, dry_run, force;
 };
 
 struct comparison {
@@ -102,9 +105,37 @@ static int check_order_removal(const struct comparison *c, const json_t *command
     if (order_check_removal(order, err) == 0)
         return 0;
     return err_set(err, ERR_CONFLICT,
-                   "without automatic drains, a host's shutdown stops its VMs; add "
-                   "\"maintenance_drain: auto\" to the policies, or first run: skein policy manual "
-                   "--force maintenance_drain");
+                   "without automatic drains, a host's shutdown stops its VMs; add \"%s: auto\" to "
+                   "the policies, or first run: skein policy manual --force %s",
+                   text_of(order, "policy"), text_of(order, "policy"));
+}
+
+/* The leader judges the rules together with the tags, by which they may select VMs and hosts. With
+ * `force`, marks the rules' steps so that it accepts them. */
+static int check_restarts(const struct cli *cli, const json_t *steps, bool force, struct err *err)
+{
+    _cleanup_json_ json_t *batch = json_array(), *rule = NULL, *preview = NULL;
+    JSON_EACH (step, steps) {
+        json_t *command = json_at(step, "command");
+        if (json_at(command, "rule") != NULL || json_integer_at_path(step, "kind") == CONFIG_TAG)
+            json_array_append(batch, command);
+        if (!json_is_object(json_at(command, "rule")))
+            continue;
+        if (rule == NULL)
+            rule = json_copy(command);
+        _cleanup_(freep) char *route = force_prepare(cli, "/v1/rules", command, force);
+        json_put_string(step, "route", route);
+    }
+    if (rule == NULL || json_dumpb(batch, NULL, 0, JSON_COMPACT) > PREVIEW_BYTES)
+        return 0;
+    if (force)
+        json_put_flag(rule, "force", true);
+    if (command_check(cli, NULL, rule, batch, &preview, err) < 0 && !force)
+        return -(int)err->code;
+    JSON_EACH (warning, json_at(preview, "warnings"))
+        if (json_path_equals(warning, "code", "no-restart"))
+            text_print_line(stderr, "warning: %s", text_of(warning, "message"));
+    return 0;
 }
 
 /* Has the leader check every command, and makes each item's first command expect the state that
@@ -112,14 +143,14 @@ static int check_order_removal(const struct comparison *c, const json_t *command
 static int check_steps(const struct cli *cli, const struct comparison *c,
                        const struct signer *signer, struct err *err)
 {
-    _cleanup_json_ json_t *user = NULL;
+    _cleanup_json_ json_t *user = NULL, *no_batch = json_array();
     if (signer != NULL && command_check_find_user(cli, signer, &user, err) < 0)
         return -(int)err->code;
     JSON_EACH_AT (i, step, c->steps) {
         _cleanup_json_ json_t *result = NULL;
         const json_t *previous = i > 0 ? json_array_get(c->steps, i - 1) : NULL;
         if (check_order_removal(c, json_at(step, "command"), err) < 0 ||
-            command_check(cli, user, json_at(step, "command"), &result, err) < 0)
+            command_check(cli, user, json_at(step, "command"), no_batch, &result, err) < 0)
             return locate_step_error(c, step, err);
         if (!json_equal(json_at(step, "kind"), json_at(previous, "kind")) ||
             !json_equal(json_at(step, "item"), json_at(previous, "item")))
@@ -201,6 +232,7 @@ CLI_COMMAND(
     "the cluster applies all of it or nothing. Each change requires the role of its own "
     "command.\n\n",
     FILE_OPTION(a), OPTION("--prune", a.prune, "also remove what the file's sections omit"),
+    OPTION("--force", a.force, "continue even if protected VMs could then not be restarted"),
     OPTION("--dry-run", a.dry_run, "only validate the file and show the difference"),
     SIGNING_OPTIONS(a.sign),
     EXAMPLES("  skein config apply skein.yaml\n"
@@ -218,7 +250,8 @@ CLI_COMMAND(
     size_t n = c.difference.n_changes;
     bool signs = n > 0 && !a.dry_run;
     if ((signs && sign_open(cli, &a.sign, &signer, err) < 0) ||
-        check_steps(cli, &c, signer, err) < 0 || config_bmcs_check(&c.bmcs, &c.difference, err) < 0)
+        check_steps(cli, &c, signer, err) < 0 || check_restarts(cli, c.steps, a.force, err) < 0 ||
+        config_bmcs_check(&c.bmcs, &c.difference, err) < 0)
         return cli_failed(err);
 
     FILE *to = stdout;

@@ -46,12 +46,6 @@ int host_order_sign(const struct cli *cli, const struct sign_args *sign, json_t 
     return sign_command(cli, sign, command, path, ret, err);
 }
 
-void host_order_dry_run(const json_t *command)
-{
-    _cleanup_(freep) char *text = json_dumps(command, JSON_COMPACT | JSON_SORT_KEYS);
-    printf("would sign: %s\n", text != NULL ? text : "?");
-}
-
 /* Refuses hosts with active VMs, unless that is allowed, and lists the VMs that are shut off. */
 static int check_empty(const struct cli *cli, bool allow_active, json_t **ret_shut_off,
                        struct err *err)
@@ -135,6 +129,7 @@ static int restore_and_return(const struct cli *cli, const struct sign_args *sig
     const struct drain_hosts hosts = {(const char **)cli->operands, (size_t)cli->n_operands};
     _cleanup_(sign_closep) struct signer *signer = NULL;
     _cleanup_json_ json_t *answer = NULL;
+    _cleanup_(freep) char *path = force_prepare(cli, "/v1/maintenance", command, force);
     if (sign_open(cli, sign, &signer, err) < 0 || command_preview(cli, signer, command, err) < 0)
         return -(int)err->code;
     struct self_approval approval = self_approval_open(cli, signer, sign, wait);
@@ -142,7 +137,6 @@ static int restore_and_return(const struct cli *cli, const struct sign_args *sig
     bool was_drained = returns && !are_only_cordoned(cli, &hosts);
     if (returns && restore_confirm(&approval, &hosts, err) < 0)
         return -(int)err->code;
-    _cleanup_(freep) char *path = force_prepare(cli, "/v1/maintenance", command, force);
     if (sign_post(cli, signer, json_incref(command), path, &answer, err) < 0) {
         /* A script repeats the command after a timeout, and needs the result of the first one. */
         if (!wait->given || !are_restored(cli, &hosts, returns, err))
@@ -180,17 +174,25 @@ static bool has_handed_over(const json_t *progress)
     return !progress_has_code(progress, "handover");
 }
 
+static bool may_go_down(const json_t *progress)
+{
+    return has_handed_over(progress) && !progress_has_code(progress, "manager");
+}
+
 /* Users power a host off as soon as skein host maintenance returns. */
-static int wait_for_vote_handover(struct progress_watch *watch, bool force, struct err *err)
+static int wait_until_ready(struct progress_watch *watch, bool force, struct err *err)
 {
     watch->kind = "maintenance";
-    watch->is_enough = has_handed_over;
+    watch->is_enough = force ? has_handed_over : may_go_down;
     int rc = progress_watch_wait(watch, (struct wait_loop){.limit = HANDOVER_MS}, err);
     progress_watch_warn(watch);
     if (rc < 0 && watch->progress == NULL && !force)
         return err_wrap(
             err,
             "the maintenance has begun, but it is not known whether the quorum needs the host");
+    if (!force && progress_has_code(watch->progress, "manager"))
+        return err_set(err, ERR_UNAVAILABLE, "the maintenance has begun, but keep the host on: %s",
+                       text_of(watch->progress, "message"));
     if (has_handed_over(watch->progress) && !progress_has_code(watch->progress, "quorum"))
         return 0;
     if (force) {
@@ -253,11 +255,11 @@ static int give(struct cli *cli, const struct order *order, struct order_args *a
         .to = stderr};
     if (maintenance)
         progress_watch_warn(&watch);
-    if ((a->dry_run && command_preview_unsigned(cli, command, err) < 0) ||
-        (maintenance && check_empty(cli, a->force || a->dry_run, &shut_off, err) < 0))
+    if (maintenance && check_empty(cli, a->force, &shut_off, err) < 0)
         return cli_failed(err);
     if (a->dry_run) {
-        host_order_dry_run(command);
+        if (command_dry_run(cli, command, a->force, err) < 0)
+            return cli_failed(err);
         shut_off_print(stdout, shut_off);
         return 0;
     }
@@ -269,7 +271,7 @@ static int give(struct cli *cli, const struct order *order, struct order_args *a
                    : 0;
     if (host_order_sign(cli, &a->sign, TAKE_PTR(command), a->force, &answer, err) < 0)
         return cli_failed(err);
-    if (maintenance && wait_for_vote_handover(&watch, a->force, err) < 0)
+    if (maintenance && wait_until_ready(&watch, a->force, err) < 0)
         return cli_failed(err);
     if (shut_off != NULL)
         json_object_set(answer, "shut_off", shut_off);
@@ -288,7 +290,7 @@ CLI_COMMAND(
     "Stop placing VMs on the hosts. Running VMs stay. The command also stops a drain that is in\n"
     "progress. Requires the operator or admin role.\n\n",
     SIGNING_OPTIONS(a.sign),
-    OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
+    OPTION("--dry-run", a.dry_run, "show the command and the leader's preview, without signing it"),
     HELP_ENTRY("-o json", "print the agent's response"),
     EXAMPLES("  skein host cordon --reason \"testing a new kernel\" hv3\n"))
 {
@@ -302,7 +304,7 @@ CLI_COMMAND(
     "Allow VMs on cordoned hosts again. For a host that is draining or in maintenance, use skein\n"
     "restore instead. Requires the operator or admin role.\n\n",
     SIGNING_OPTIONS(a.sign),
-    OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
+    OPTION("--dry-run", a.dry_run, "show the command and the leader's preview, without signing it"),
     HELP_ENTRY("-o json", "print the agent's response"), EXAMPLES("  skein host uncordon hv3\n"))
 {
     return give(cli, &orders[1], &a, err);
@@ -315,11 +317,12 @@ CLI_COMMAND(
     "Put drained hosts into maintenance mode. They accept no VMs, and no warning is raised if\n"
     "they become unreachable. When the command has succeeded, you can power the hosts off.\n"
     "It is refused if VMs run on a host, if a host does not respond and is not known to be off,\n"
-    "if a host serves storage or runs guests outside libvirt, or if the quorum needs a host.\n"
-    "Requires the operator or admin role.\n\n",
+    "if a host serves storage or runs guests outside libvirt, if KubeVirt can still start VMs on "
+    "a\n"
+    "host, or if the quorum needs a host. Requires the operator or admin role.\n\n",
     SIGNING_OPTIONS(a.sign),
     OPTION("--force", a.force, "continue in these cases; running VMs are migrated as in a drain"),
-    OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
+    OPTION("--dry-run", a.dry_run, "show the command and the leader's preview, without signing it"),
     HELP_ENTRY("-o json", "print the agent's response"),
     EXAMPLES("  skein drain --wait hv3 && skein host maintenance hv3\n"))
 {
@@ -338,7 +341,7 @@ CLI_COMMAND(
     OPTION("--no-return", a.no_return, "leave the drained VMs on their current hosts"),
     OPTION("--return", a.returns, "also copy local disks back to a host that sleeps at night"),
     OPTION("--force", a.force, "continue even if a rolling update has failed or is running there"),
-    OPTION("--dry-run", a.dry_run, "show the command without signing or sending it"),
+    OPTION("--dry-run", a.dry_run, "show the command and the leader's preview, without signing it"),
     HELP_ENTRY("-o json", "print the agent's response"),
     EXAMPLES("  skein restore hv3\n"
              "  skein restore --no-return hv3 hv4\n"))

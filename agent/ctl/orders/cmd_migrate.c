@@ -135,7 +135,7 @@ static void add_group(const struct cli *cli, json_t *command, int64_t *mib)
     json_object_set(command, "with", with);
     /* If the group cannot be requested, the refusal for the single VM explains the limits. */
     _cleanup_json_ json_t *result = NULL;
-    if (command_check(cli, NULL, command, &result, &(struct err){0}) == -ERR_INVALID)
+    if (command_check(cli, NULL, command, NULL, &result, &(struct err){0}) == -ERR_INVALID)
         json_object_del(command, "with");
 }
 

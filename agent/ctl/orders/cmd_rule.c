@@ -9,10 +9,9 @@
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/listing.h"
-#include "agent/ctl/common/shortfall.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/common/wait_loop.h"
-#include "agent/ctl/orders/host_order.h"
+#include "agent/ctl/orders/force.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/tag_list.h"
@@ -329,7 +328,8 @@ static CLI_COMMAND(
            "because of licences"),
     OPTION("--force", args.force, "continue even if protected VMs could then not be restarted"),
     SIGNING_OPTIONS(args.sign),
-    OPTION("--dry-run", args.dry_run, "show the command without signing or sending it"),
+    OPTION("--dry-run", args.dry_run,
+           "show the command and the leader's preview, without signing it"),
     EXAMPLES("  skein rule add --type anti-affinity --vms db1,db2 db-apart\n"
              "  skein rule add --type keep --vms dongle dongle-stays\n"
              "  skein rule add --type spread --select role=web --minimum 2 web-spread\n"
@@ -356,15 +356,10 @@ static CLI_COMMAND(
         return cli_failed(err);
     json_object_set_new(rule, "enforcement", json_string(args.should ? "should" : "must"));
     _cleanup_json_ json_t *command = json_pack("{s:s, s:o}", "type", "rule-add", "rule", rule);
-    if (ha_risk_check_rule(cli, rule, args.force || args.dry_run, err) < 0)
-        return cli_failed(err);
-    if (args.dry_run) {
-        rc = command_preview_unsigned(cli, command, err);
-        if (rc == 0)
-            host_order_dry_run(command);
-        return rc < 0 ? cli_failed(err) : 0;
-    }
-    if (sign_previewed(cli, &args.sign, TAKE_PTR(command), "/v1/rules", &answer, err) < 0)
+    if (args.dry_run)
+        return command_dry_run(cli, command, args.force, err) < 0 ? cli_failed(err) : 0;
+    _cleanup_(freep) char *path = force_prepare(cli, "/v1/rules", command, args.force);
+    if (sign_previewed(cli, &args.sign, TAKE_PTR(command), path, &answer, err) < 0)
         return cli_failed(err);
     cli_print_result(cli, answer, "Added rule %s.\n", cli->operands[0]);
     print_consequences_of_pin(cli, &args);
@@ -429,10 +424,8 @@ static int set_rule(const struct cli *cli, const struct rule_args *a, json_t *ch
         sign_open(cli, &a->sign, &signer, err) < 0)
         return -(int)err->code;
     _cleanup_json_ json_t *command = set_command(a, current, changes, seconds);
-    if (json_at(command, "suspend") == NULL &&
-        ha_risk_check_rule(cli, json_at(command, "rule"), a->force, err) < 0)
-        return -(int)err->code;
-    if (command_post_if_changed(cli, signer, TAKE_PTR(command), "/v1/rules", &answer, err) < 0 ||
+    _cleanup_(freep) char *path = force_prepare(cli, "/v1/rules", command, a->force);
+    if (command_post_if_changed(cli, signer, TAKE_PTR(command), path, &answer, err) < 0 ||
         cli_get(cli, "/v1/rules", ret, err) < 0)
         return -(int)err->code;
     return json_path_is_true(answer, "changed");

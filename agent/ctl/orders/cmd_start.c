@@ -43,8 +43,9 @@ static int make_command(const struct cli *cli, const json_t *xml, const char *ho
     if (json_string_length(source) > DEFINITION_MAX)
         return err_set(err, ERR_LIMIT, "the domain XML is larger than %u KiB",
                        DEFINITION_MAX >> 10);
-    if ((rc = placement_ask(cli, request, force, &answer, err)) < 0 ||
-        (rc = check_kind(answer, err)) < 0)
+    if (force)
+        json_object_set_new(request, "force", json_true());
+    if ((rc = placement_ask(cli, request, &answer, err)) < 0 || (rc = check_kind(answer, err)) < 0)
         return rc;
     if (text_at(answer, "wake.host") != NULL) /* the plan wakes the hosts first */
         json_object_set(answer, "host", json_at(answer, "wake.host"));

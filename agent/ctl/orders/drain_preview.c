@@ -1,6 +1,5 @@
 /* drain_preview.c - shows what a drain would do before the user signs the command. */
 #include "agent/ctl/common/preview.h"
-#include "agent/ctl/common/shortfall.h"
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/plan/action_settings.h"
@@ -9,6 +8,8 @@
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 #include "proto/refusals.h"
+
+#define SHORTFALLS_SHOWN 5
 
 bool drain_names(const struct drain_hosts *hosts, const char *name)
 {
@@ -132,6 +133,19 @@ static const char *message_of(const json_t *blocked)
     return starts_with(message, prefix) ? message + strlen(prefix) : message;
 }
 
+static void print_shortfalls(FILE *to, const json_t *shortfalls)
+{
+    size_t n = json_array_size(shortfalls);
+    JSON_EACH_AT (i, s, shortfalls)
+        if (i < SHORTFALLS_SHOWN)
+            fprintf(to, "warning: after this drain, %s cannot be restarted if %s fails: %s\n",
+                    text_of(s, "vm"), text_of(s, "host"), text_of(s, "reason"));
+    if (n > SHORTFALLS_SHOWN)
+        fprintf(to,
+                "warning: after this drain, %zu more VMs cannot be restarted if their host fails\n",
+                n - SHORTFALLS_SHOWN);
+}
+
 void drain_print_preview(FILE *to, const json_t *raw, bool with_moves, bool wide)
 {
     _cleanup_json_ json_t *preview = text_sanitize_json_copy(raw);
@@ -152,6 +166,6 @@ void drain_print_preview(FILE *to, const json_t *raw, bool with_moves, bool wide
                 text_or(one, "fallback", "wait"));
     recommend_restart(to, blocked);
     shut_off_print(to, json_object_get(preview, "shut_off"));
-    ha_risk_print_warnings(to, raw, "after this drain");
+    print_shortfalls(to, json_at(preview, "shortfalls"));
     fflush(to);
 }

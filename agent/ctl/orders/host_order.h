@@ -11,6 +11,5 @@ json_t *host_order(const char *type, char *const *hosts, size_t n);
 /* Takes command (NULL: said to be an error). With `force`, the leader skips its safety checks. */
 int host_order_sign(const struct cli *cli, const struct sign_args *sign, json_t *command,
                     bool force, json_t **ret, struct err *err);
-void host_order_dry_run(const json_t *command);
 
 #endif

@@ -73,6 +73,8 @@ static int put_options(const struct place_args *a, const char *vm, json_t *r, st
         return -(int)err->code;
     if (a->dry_run || a->reserve != NULL)
         json_object_set_new(r, "reserve_seconds", json_integer(a->dry_run ? 0 : seconds));
+    if (a->force && a->snapshot == NULL)
+        json_object_set_new(r, "force", json_true());
     if (a->ignore_policies)
         json_object_set_new(r, "ignore_policies", json_true());
     if (a->name != NULL) /* the XML is only a template then */
@@ -240,7 +242,6 @@ static int manage_reservations(const struct cli *cli, const struct place_args *a
 struct placement_wait {
     const struct cli *cli;
     const json_t *request;
-    bool force;
     json_t **ret;
     msec until; /* since the wait began; the last answer then stands */
 };
@@ -248,7 +249,7 @@ struct placement_wait {
 static int ask_again(struct wait_loop *loop, struct err *err)
 {
     struct placement_wait *w = loop->arg;
-    if (placement_ask(w->cli, w->request, w->force, w->ret, err) < 0)
+    if (placement_ask(w->cli, w->request, w->ret, err) < 0)
         return WAIT_FAILED;
     bool wakes = json_is_true(json_at(*w->ret, "wake.automatic"));
     if (text_at(*w->ret, "host") != NULL || (loop->looks == 0 && !wakes))
@@ -272,11 +273,11 @@ static int ask_again(struct wait_loop *loop, struct err *err)
 }
 
 /* Repeats the placement request while a policy automatically wakes the hosts that the VMs need. */
-static int ask_until_awake(const struct cli *cli, const json_t *request, bool force, json_t **ret,
+static int ask_until_awake(const struct cli *cli, const json_t *request, json_t **ret,
                            struct err *err)
 {
     struct placement_wait w = {
-        .cli = cli, .request = request, .force = force, .ret = ret, .until = WAKE_PROPOSAL_MS};
+        .cli = cli, .request = request, .ret = ret, .until = WAKE_PROPOSAL_MS};
     return wait_run(&(struct wait_loop){.arg = &w, .interval = WAKE_INTERVAL_MS}, ask_again, err);
 }
 
@@ -364,6 +365,6 @@ CLI_COMMAND(
         return cli_usage(cli, "%s", err->msg);
     rc = a.snapshot != NULL ? placement_ask_offline(a.snapshot, a.policies, has_at ? &at : NULL,
                                                     request, &answer, err)
-                            : ask_until_awake(cli, request, a.force, &answer, err);
+                            : ask_until_awake(cli, request, &answer, err);
     return rc < 0 || show(cli, &a, answer, err) < 0 ? cli_failed(err) : 0;
 }

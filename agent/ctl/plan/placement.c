@@ -1,7 +1,6 @@
 #include "agent/ctl/plan/placement.h"
 
 #include "agent/ctl/common/shipped.h"
-#include "agent/ctl/common/shortfall.h"
 #include "agent/ctl/plan/reservations.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
@@ -57,8 +56,7 @@ int placement_add_tags_to_request(json_t *request, const char *const *lists, str
     return json_object_set(request, "tags", tags);
 }
 
-static int post_placement(const struct cli *cli, const json_t *request, json_t **ret,
-                          struct err *err)
+int placement_ask(const struct cli *cli, const json_t *request, json_t **ret, struct err *err)
 {
     _cleanup_(freep) char *body = json_dumps(request, JSON_COMPACT);
     return cli_call(cli, "/v1/placements", body, ret, err);
@@ -70,26 +68,6 @@ void placement_release(const struct cli *cli, const json_t *placed)
     struct err ignored; /* the reservation then expires */
     if (text_at(placed, "reservation") != NULL && !json_is_true(json_at(placed, "renewed")))
         reservations_ask_release(cli, text_at(placed, "reservation"), &answer, &ignored);
-}
-
-int placement_ask(const struct cli *cli, const json_t *request, bool force, json_t **ret,
-                  struct err *err)
-{
-    int rc = post_placement(cli, request, ret, err);
-    if (rc < 0 || json_at(*ret, "placed") == NULL)
-        return rc;
-    _cleanup_json_ json_t *outcome = ha_risk_fetch_preview(cli, "placed", json_at(*ret, "placed"));
-    /* The placed VM's own risk is no reason to keep it off. */
-    const json_t *risks = json_at(outcome, "shortfalls");
-    size_t n_own = json_find_object_by_string(risks, "uuid", text_of(*ret, "vm.uuid")) != NULL;
-    if (!force && text_at(*ret, "reservation") != NULL && json_array_size(risks) > n_own) {
-        placement_release(cli, *ret);
-        return ha_risk_refuse(outcome, "after this placement", err);
-    }
-    _cleanup_json_ json_t *warnings = ha_risk_list_warnings(outcome, "after this placement");
-    json_array_extend(json_at(*ret, "warnings"), warnings);
-    json_object_del(*ret, "placed");
-    return 0;
 }
 
 /* The file's name without its directory and extension. */
@@ -277,7 +255,7 @@ static int ask_for_migration(const struct cli *cli, const char *uuid, bool copy_
 {
     _cleanup_json_ json_t *request = json_pack("{s:s, s:b, s:i}", "vm", uuid, "copy_storage",
                                                copy_storage, "reserve_seconds", reserve_s);
-    return placement_ask(cli, request, true, ret, err);
+    return placement_ask(cli, request, ret, err);
 }
 
 int placement_destination(const struct cli *cli, const json_t *vm, bool copy_storage, char **ret,
@@ -331,7 +309,7 @@ void placement_warn_of_rules(const struct cli *cli, const char *uuid, const char
     _cleanup_json_ json_t *request = json_pack("{s:s, s:s, s:b, s:i}", "vm", uuid, "host", host,
                                                "ignore_policies", true, "reserve_seconds", 0);
     struct err err;
-    if (request == NULL || post_placement(cli, request, &answer, &err) < 0)
+    if (request == NULL || placement_ask(cli, request, &answer, &err) < 0)
         return;
     const json_t *why = json_array_get(json_at(answer, "rejected"), 0);
     if (strncmp(text_or(why, "code", ""), "RULE_", strlen("RULE_")) != 0)

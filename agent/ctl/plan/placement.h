@@ -10,10 +10,8 @@ int placement_read_xml(const char *path, json_t **ret, struct err *err);
 /* Adds the NULL-terminated list of --tag values to the "tags" of a placement request. */
 int placement_add_tags_to_request(json_t *request, const char *const *lists, struct err *err);
 
-/* POST /v1/placements. The response's "host" is null if nothing fits. Without force, a reservation
- * that puts other protected VMs at risk is refused. */
-int placement_ask(const struct cli *cli, const json_t *request, bool force, json_t **ret,
-                  struct err *err);
+/* POST /v1/placements. The response's "host" is null if nothing fits. */
+int placement_ask(const struct cli *cli, const json_t *request, json_t **ret, struct err *err);
 /* Ends the reservation of a response, unless an earlier skein vm place has made it. */
 void placement_release(const struct cli *cli, const json_t *placed);
 

@@ -98,7 +98,8 @@ static bool is_refused(const struct cli *cli, const json_t *step)
     _cleanup_json_ json_t *preview = NULL;
     struct err err;
     json_t *subject = json_at(step, "subject");
-    if (subject == NULL || command_check(cli, NULL, json_at(step, "command"), &preview, &err) == 0)
+    if (subject == NULL ||
+        command_check(cli, NULL, json_at(step, "command"), NULL, &preview, &err) == 0)
         return false;
     json_put_string(subject, "error", err.msg);
     return true;

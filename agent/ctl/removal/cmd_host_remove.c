@@ -171,6 +171,16 @@ static int check_vms(const struct removal *r, struct err *err)
                             : "start them on other hosts first (see skein ha --help)");
 }
 
+/* The removal's last command is signed after the revocation, so the leader judges it in advance. */
+static int check_restarts(const struct removal *r, struct err *err)
+{
+    _cleanup_json_ json_t *command =
+        json_pack("{s:s, s:[s], s:b, s:s, s:o*}", "type", "restore", "hosts", r->host, "no_return",
+                  true, "reason", REMOVAL_REASON, "force", r->force ? json_true() : NULL);
+    int rc = command_preview_unsigned(&r->cli, command, err);
+    return r->force ? 0 : rc;
+}
+
 static int check(const struct removal *r, struct err *err)
 {
     if (r->votes && !r->replaceable && r->voters == 1)
@@ -191,7 +201,7 @@ static int check(const struct removal *r, struct err *err)
             r->host);
     if (r->has_ssh && !r->force && fence_forget_check(&r->cli, r->host, err) < 0)
         return -(int)err->code;
-    return r->alive ? 0 : check_vms(r, err);
+    return r->alive ? check_restarts(r, err) : check_vms(r, err);
 }
 
 static void show_steps(const struct removal *r)

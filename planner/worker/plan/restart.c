@@ -287,8 +287,9 @@ int planning_simulate_ha_restarts(const struct plan_request *request, struct mod
     }
     qsort(loads, (size_t)n, sizeof *loads, by_load);
     int checked = 0, most = request->every_host ? n : MIN(n, HOSTS_PREVIEWED_MAX);
-    bool warns =
-        request->kind == PLAN_KIND_DRAIN || request->rule != NULL || request->placed != NULL;
+    bool assumes_change =
+        request->rule != NULL || request->rules != NULL || request->placed != NULL;
+    bool warns = request->kind == PLAN_KIND_DRAIN || assumes_change;
     if (request->kind == PLAN_KIND_DRAIN)
         most = MIN(most, MAX(HOSTS_TIMES_VMS_FOR_DRAIN / MAX(m->n_vms, 1), HOSTS_FOR_DRAIN_MIN));
     while (checked < most && !(warns && c.hard_hosts == HARD_HOSTS_FOR_WARNING))

@@ -36,10 +36,23 @@ check "its reservation is refused" prints "add --force" fails said skein place -
 check "and nothing stays reserved" omits 34000 skein place --list -o json
 check "a small placement does not" omits warning said skein place --vcpus 1 --memory-mib 64 --dry-run
 check "a rule is refused" prints "add --force" fails said admin rule add --yes --type run-on --vms db --hosts hv3 licence
+check "also in a dry run" prints "add --force" fails said skein rule add --dry-run --type run-on --vms db --hosts hv3 licence
+check "and from the API" prints "db cannot be restarted if hv3 fails" fails said admin api POST /v1/rules \
+    '{"type": "rule-add", "rule": {"name": "licence", "type": "run-on", "vms": ["00000000-0000-4000-8000-000000000000"], "hosts": ["hv3"]}}'
+apply_rule() { # HOSTS: a file whose rule allows db only on the hosts that the same file tags
+    jq -n --args '{tags: {hosts: ($ARGS.positional | map({(.): {licensed: "yes"}}) | add)},
+        rules: {licence: {type: "run-on", vms: ["db"], select_hosts: {licensed: "yes"}}}}' "$@" | said admin config apply --yes -f -
+}
+check "and from a file" prints "with this rule, db cannot be restarted" fails apply_rule hv3
+check "whose tags count" apply_rule hv1 hv2 hv3
+check "that rule is removed" admin rule remove --yes licence
+check "a removal names the VMs that lose their reserve" prints "after this removal, db cannot be restarted" \
+    said skein host remove --dry-run --force --directory "$PEOPLE/../pki" hv2
 check "a forced rule warns" prints "with this rule, db cannot be restarted" said admin rule add --force --yes --type run-on --vms db --hosts hv3 licence
 check "app is to start after a misspelt VM" admin vm tag --yes app ha.after=dB
 check "the shortfall is a finding with its remedy" wait_until 30 finding SKEIN_HA_SHORTFALL '.about == "hv3" and (.remedy | test("licence"))'
 check "and shows in the list" prints "at risk" skein ha status db
+check "an earlier risk is no reason to refuse a rule" admin rule add --yes --type run-on --vms app --hosts hv1,hv2,hv3 anywhere
 check "the misspelling is a finding" wait_until 30 finding SKEIN_START_ORDER
 check "the rule is removed" admin rule remove --yes licence
 check "the tag is corrected" admin vm tag --yes app ha.after=db,test1

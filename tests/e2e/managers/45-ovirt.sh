@@ -178,7 +178,7 @@ check "the drain's plan is approved and succeeds" eval 'wait_until 60 plan_waits
 check "the drain respects the affinity group" guest_on left hv1
 check "a drain does not start the engine's own evacuation" lacks /deactivate "$ENGINE/log"
 check "the host enters maintenance mode" wait_until 20 skein host maintenance hv2 --reason "new disks" $(as operator)
-check "the engine shows the mode and the reason" wait_until 30 engine_host hv2 \
+check "the engine already shows the mode and the reason" engine_host hv2 \
     '.status == "maintenance" and (.status_detail | test("^Skein: maintenance.*new disks"))'
 check "the host is restored" skein restore hv2 $(as operator)
 check "the engine activates the host" wait_until 30 engine_host hv2 '.status == "up"'

@@ -134,11 +134,15 @@ static void test_a_command_outlasts_a_leader_change(void **unused _unused_)
 
 static void test_config_dry_run(void **unused _unused_)
 {
+    answer_with("POST", "/v1/commands/check", 400,
+                "{\"error\":{\"code\":\"INVALID\",\"message\":\"there is no such key\"}}");
+    expect_error("config set --dry-run limits.totl 10", 1, "there is no such key");
+    answer_with("POST", "/v1/commands/check", 200,
+                "{\"warnings\":[{\"message\":\"this replaces the value of limits.total\"}]}");
     expect("config set --dry-run limits.total 10 notices.to -", 0,
            "would sign: "
            "{\"type\":\"config-set\",\"values\":{\"limits.total\":\"10\",\"notices.to\":\"-\"}}\n",
-           "");
-    assert_null(posted);
+           "warning: this replaces the value of limits.total\n");
     expect_error("config set limits.total 10", 2, "--key (or SKEIN_KEY) is missing");
 }
 
@@ -164,6 +168,7 @@ static void test_maintenance_wants_an_empty_host(void **unused _unused_)
                 "\"arrivals\":[{\"vm\":\"web1\",\"host\":\"hv3\"}]}");
     answer_with("POST", "/v1/maintenance", 200, "{\"person\":\"olga\"}");
     expect_error("host maintenance --key @olga.key hv1", 1, "CONFLICT: VM web1 runs on hv1");
+    expect_error("host maintenance --dry-run hv1", 1, "CONFLICT: VM web1 runs on hv1");
     expect_error("host maintenance --key @olga.key hv3", 1,
                  "CONFLICT: VM web1 is on its way to hv3");
     assert_null(posted);

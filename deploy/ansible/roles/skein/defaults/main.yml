@@ -11,6 +11,8 @@ skein_network: ""
 skein_config: ""
 # Also remove what the file's sections omit.
 skein_config_prune: false
+# Accept rules that leave protected VMs without a host for a restart.
+skein_config_force: false
 # The values of the file's {env: NAME} references, for example from Ansible Vault.
 skein_config_secrets: {}
 # The context with which the file is applied. "" is the current context.

@@ -10,6 +10,7 @@ def main() -> None:
         argument_spec={
             "path": {"type": "path", "required": True},
             "prune": {"type": "bool", "default": False},
+            "force": {"type": "bool", "default": False},
             "context": {"type": "str", "default": ""},
             "secrets": {"type": "dict", "default": {}, "no_log": True},
         },
@@ -20,6 +21,8 @@ def main() -> None:
                "--dry-run" if module.check_mode else "--yes", "--file", params["path"]]
     if params["prune"]:
         command.append("--prune")
+    if params["force"]:
+        command.append("--force")
     if params["context"]:
         command += ["--context", params["context"]]
     variables = {name: str(value) for name, value in params["secrets"].items()}

@@ -1,10 +1,10 @@
-/* Rules in the API: a new field is refused until every voter can read it, and a violation has a
- * remedy. */
+/* Rules in the API: which ones the leader proposes, and the remedy for a violation. */
 #include "tests/unit/agent/core/api/api_fixture.h"
 
 #include "agent/core/ha/ha_priv.h"
 #include "proto/codec.h"
 #include "proto/json_read.h"
+#include "proto/removal.h"
 
 static void post_rule(struct world *w, const char *fields)
 {
@@ -87,6 +87,90 @@ static void a_vm_of_a_silent_host_keeps_its_name(void **state _unused_)
     world_free(w);
 }
 
+/* ---- restarts of protected VMs; the fixture's worker always fails ---- */
+
+#define RULE(enforcement)                                                                          \
+    "\"type\":\"rule-add\",\"rule\":{\"name\":\"r\",\"type\":\"anti-affinity\"," SELECT            \
+    ",\"enforcement\":\"" enforcement "\"}"
+#define UNKNOWN_RISK "it is not known whether the protected VMs can be restarted"
+
+/* Returns when the preview has stopped waiting for the hosts' reports. */
+static void post_and_wait(struct world *w, const char *path, const char *query, const char *members)
+{
+    _cleanup_(freep) char *body =
+        xasprintf("{\"person\":\"ada\",\"roles\":%u,\"nonce\":\"%032llx\",\"command\":{%s}}",
+                  TRUST_ADMIN, (unsigned long long)w->index, members);
+    call(w, "POST", path, query, body);
+    for (int i = 0; i < 8 && w->out.n == 0; i++) {
+        w->step.now.mono += 1000;
+        api_tick(w->api, &w->c);
+    }
+}
+
+static struct world *cluster_with_ha(bool protects)
+{
+    struct world *w = cluster_of_three();
+    struct ha *ha = (struct ha *)state_ha(w->state);
+    post_and_wait(w, "/v1/ha", NULL, "\"type\":\"ha-enable\",\"until_revoked\":true");
+    commit_proposal(w);
+    Skein__VmRecord *vm = ha_edit(ha, UUID, "hv1", (struct ha_time){0});
+    CODEC_SET(vm, protect, protects);
+    ha_set_state(vm, HA_RECORD(RUNNING), WALL);
+    ha_commit(ha, vm, (struct ha_time){0});
+    return w;
+}
+
+static void a_rule_with_an_unknown_effect_needs_force(void **state _unused_)
+{
+    struct world *w = cluster_with_ha(true);
+    post_and_wait(w, "/v1/rules", NULL, RULE("must"));
+    assert_null(find_effect(w, EFFECT_PROPOSE));
+    assert_refused(w, 503, "UNAVAILABLE", UNKNOWN_RISK " with this rule");
+    post_and_wait(w, "/v1/rules", "force=1", RULE("must"));
+    assert_refused(w, 503, "UNAVAILABLE", "add --force");
+    post_and_wait(w, "/v1/rules", NULL, RULE("must") ",\"force\":true");
+    assert_non_null(find_effect(w, EFFECT_PROPOSE));
+    world_free(w);
+}
+
+static void the_preview_has_the_same_verdict(void **state _unused_)
+{
+    struct world *w = cluster_with_ha(true);
+    post_and_wait(w, "/v1/commands/check", NULL, RULE("must"));
+    assert_refused(w, 503, "UNAVAILABLE", UNKNOWN_RISK);
+    post_and_wait(w, "/v1/commands/check", NULL, RULE("must") ",\"force\":true");
+    _cleanup_json_ json_t *preview = answered(w, 200);
+    assert_non_null(json_find_object_by_string(json_at(preview, "warnings"), "code", "no-restart"));
+    post_and_wait(w, "/v1/commands/check", NULL,
+                  "\"type\":\"restore\",\"hosts\":[\"hv1\"],\"no_return\":true,"
+                  "\"reason\":\"" REMOVAL_REASON "\"");
+    assert_refused(w, 503, "UNAVAILABLE", UNKNOWN_RISK " after this removal");
+    world_free(w);
+}
+
+static void a_query_forces_a_rule_during_the_upgrade(void **state _unused_)
+{
+    struct world *w = cluster_with_ha(true);
+    test_set_cluster_version(w->state, CLUSTER_VERSION_0_7);
+    post_and_wait(w, "/v1/rules", NULL, RULE("must") ",\"force\":true");
+    assert_null(find_effect(w, EFFECT_PROPOSE));
+    post_and_wait(w, "/v1/rules", "force=1", RULE("must"));
+    assert_non_null(find_effect(w, EFFECT_PROPOSE));
+    world_free(w);
+}
+
+static void harmless_rules_need_no_worker(void **state _unused_)
+{
+    for (int protects = 0; protects <= 1; protects++) {
+        struct world *w = cluster_with_ha(protects);
+        msec before = w->step.now.mono;
+        post_and_wait(w, "/v1/rules", NULL, protects ? RULE("should") : RULE("must"));
+        assert_non_null(find_effect(w, EFFECT_PROPOSE));
+        assert_int_equal(w->step.now.mono, before);
+        world_free(w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -94,6 +178,10 @@ int main(void)
         cmocka_unit_test(plain_rules_are_proposed),
         cmocka_unit_test(a_vm_of_a_silent_host_keeps_its_name),
         cmocka_unit_test(a_violation_names_the_policy_that_is_off),
+        cmocka_unit_test(a_rule_with_an_unknown_effect_needs_force),
+        cmocka_unit_test(the_preview_has_the_same_verdict),
+        cmocka_unit_test(a_query_forces_a_rule_during_the_upgrade),
+        cmocka_unit_test(harmless_rules_need_no_worker),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
