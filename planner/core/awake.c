@@ -155,7 +155,7 @@ json_t *awake_find_obstacle(const struct model *m, int host)
     struct fit_refusal pin;
     if (h->state != HOST_UP)
         return awake_reason_advise(awake_reason_new(AWAKE_OUT_OF_SERVICE,
-                                                    "it is not in service, but %s",
+                                                    "it is not in service (state: %s)",
                                                     host_state_name(h->state)),
                                    "return it to service", SHELL("skein restore %s", h->name));
     if (h->voter == TRI_YES && !sleeping_reserve_is_on(m))

@@ -18,6 +18,7 @@ import { progressNote, warningList } from './progress.js'
  * @property {number} [unlisted] further VMs, whose names are not known
  * @property {Named[]} away those that have left
  * @property {number} moving
+ * @property {{vm: string, autostart: boolean}[]} [shut_off]
  * @property {string | null} deadline
  * @property {import('./types.js').PlanSummary[]} plans
  * @property {import('./types.js').Refusal[]} blocked
@@ -80,6 +81,12 @@ function restoreButtons(host, view) {
   ]
 }
 
+/** @param {{vm: string, autostart?: boolean}[]} shutOff */
+function describeAutostarts(shutOff) {
+  const names = shutOff.filter((one) => one.autostart).map((one) => one.vm)
+  return names.length > 0 && `When the host boots, it starts ${names.join(', ')}.`
+}
+
 /** The progress of a cordon, drain, maintenance or restore. @param {Drain} work @param {View} view */
 export function drainCard(work, view) {
   const { host, state, progress } = work
@@ -91,6 +98,7 @@ export function drainCard(work, view) {
     progressNote(progress),
     warningList(work.warnings ?? []),
     h('p', {}, tally(work)),
+    h('p', { class: 'warning' }, ['draining', 'maintenance'].includes(state) && describeAutostarts(work.shut_off ?? [])),
     h('ul', { class: 'steps' }, work.plans.map((plan) => h('li', {}, badge(plan.state), ' ', planLink(plan.id, `${plan.reason} (${count(plan.actions, 'action')})`)))),
     h('div', {}, work.blocked.length > 0 && [h('h3', {}, 'VMs that cannot migrate'), refusals(work.blocked), state === 'draining' && fallbackForm(work, view)]),
     h('p', {}, offersMaintenance && button('Begin maintenance', 'maintenance'),
@@ -99,14 +107,14 @@ export function drainCard(work, view) {
 
 /** @param {Preview} preview */
 function previewParts({ ms, moves, blocked, wakes, shut_off: shutOff = [], shortfalls = [], cautions = [], warnings = [], unlisted_hosts: unlistedHosts = [] }) {
-  const autostarts = shutOff.filter((one) => one.autostart).map((one) => one.vm)
+  const autostarts = describeAutostarts(shutOff)
   const unlisted = unlistedHosts.filter((host) => !warnings.some((one) => one.host === host))
   return [
     figures([['Can migrate', count(moves.length, 'VM')], ['Cannot migrate', count(blocked.length, 'VM')], ['Expected duration', duration(ms)]]),
     warningList(warnings),
     unlisted.length > 0 && h('p', { class: 'warning' }, `VMs may be running on ${unlisted.join(', ')}, which has not listed them. Check that its hypervisor responds.`),
     h('p', {}, shutOff.length > 0 && ['These VMs are shut off, and stay on the host: ', ...listed(shutOff.map((one) => vmLink(one.vm, one.uuid))), '.']),
-    autostarts.length > 0 && h('p', { class: 'warning' }, `When the host boots, it starts ${autostarts.join(', ')}.`),
+    autostarts && h('p', { class: 'warning' }, autostarts),
     h('p', {}, wakes.length > 0 && `The plan wakes ${wakes.join(', ')}.`),
     h('ul', { class: 'warning' }, shortfalls.map((one) => h('li', {}, `After the drain, ${one.vm} could not restart if ${one.host} failed: ${one.reason}`))),
     cautions.length > 0 && h('ul', { class: 'warning' }, cautions.map((one) => h('li', {}, `${one.vms.join(', ')}: ${one.text}.`))),

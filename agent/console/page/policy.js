@@ -129,7 +129,7 @@ export async function policyPage(view) {
   const save = (entered) => (entered.button === 'preview' ? previewPlan(view, name, last?.digest, changes(entered))
     : setParameters(view, policy, last?.digest, changes(entered), entered.button === 'trial'))
   return [title, h('p', { class: 'description' }, version.description), card('Values', all.length === 0 ? h('p', {}, 'This policy has no parameters.') : [
-    h('p', { class: 'small' }, policy.active || policy.shadow ? 'Saving creates a new version of the policy, which stays off, in shadow mode, manual or automatic.' : 'Saving activates the policy. Its plans need approval.'),
+    h('p', { class: 'small' }, policy.active || policy.shadow ? 'Saving creates a new version of the policy, and keeps its level.' : 'Saving activates the policy. Its plans need approval.'),
     form(`parameters ${last?.digest}`, save, fields(main),
       others.length > 0 && h('details', { class: 'parameters' }, h('summary', {}, count(others.length, 'more parameter')), fields(others)),
       submitButton(view, policy.mode === 'shadow' ? 'policy-shadow' : 'policy-promote', 'Save the parameters', { class: 'best' }),

@@ -9,6 +9,7 @@
 #include "agent/ctl/orders/force.h"
 #include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/shell.h"
 #include "proto/json_write.h"
 
 #define RULES_MAX 500 /* the limits of the voters, which a check of one command cannot see */
@@ -106,8 +107,9 @@ static int check_order_removal(const struct comparison *c, const json_t *command
         return 0;
     return err_set(err, ERR_CONFLICT,
                    "without automatic drains, a host's shutdown stops its VMs; add \"%s: auto\" to "
-                   "the policies, or first run: skein policy manual --force %s",
-                   text_of(order, "policy"), text_of(order, "policy"));
+                   "the policies, or first run: %s",
+                   text_of(order, "policy"),
+                   SHELL("skein policy manual --force %s", text_of(order, "policy")));
 }
 
 /* The leader judges the rules together with the tags, by which they may select VMs and hosts. With
