@@ -134,9 +134,12 @@ static void test_a_command_outlasts_a_leader_change(void **unused _unused_)
 
 static void test_config_dry_run(void **unused _unused_)
 {
-    answer_with("POST", "/v1/commands/check", 400,
-                "{\"error\":{\"code\":\"INVALID\",\"message\":\"there is no such key\"}}");
+    answer_with("GET", "/v1/config", 200, "{}");
+    answer_with("POST", "/v1/commands/check", 200, "{}");
+    answer_with("POST", "/v1/config/compare", 200,
+                "{\"problem\":{\"message\":\"there is no such key\"}}");
     expect_error("config set --dry-run limits.totl 10", 1, "there is no such key");
+    answer_with("POST", "/v1/config/compare", 200, "{}");
     answer_with("POST", "/v1/commands/check", 200,
                 "{\"warnings\":[{\"message\":\"this replaces the value of limits.total\"}]}");
     expect("config set --dry-run limits.total 10 notices.to -", 0,
