@@ -156,14 +156,16 @@ static int check_no_update_is_unfinished(const struct api_context *c,
 {
     for (size_t i = 0; i < order->n_hosts; i++) {
         const char *host = order->hosts[i];
+        bool has_failed = api_host_update_has_failed(c->state, host);
+        _cleanup_(freep) char *failure = xasprintf("the update of %s has failed, and ", host);
         /* A host that is off runs no script, but may have been only partly updated. */
         if (state_roll_script_may_run(c->state, host))
             return err_set(
                 err, ERR_CONFLICT,
-                "the script of a rolling update may still be running on %s, or was interrupted "
+                "%sthe script of a rolling update may still be running on %s, or was interrupted "
                 "(see skein roll show); wait for the update, or check the host, and run: %s",
-                host, SHELL("skein restore --force %s", host));
-        if (api_host_update_has_failed(c->state, host))
+                has_failed ? failure : "", host, SHELL("skein restore --force %s", host));
+        if (has_failed)
             return err_set(err, ERR_CONFLICT,
                            "the update of %s has failed (see skein roll show); unless it was "
                            "cancelled, repeat it with skein roll resume, or check that the host is "
