@@ -374,6 +374,8 @@ static void cancelled_shutdown(struct sim *s)
     expect(s, ha_first_down(s) < 0, "all VMs run after the cancelled shutdown");
     expect(s, state_get_cluster_shutdown_or_start(s->witness) == NULL,
            "the start of the cluster has ended");
+    for (int vm = 0; vm < s->n_vms; vm++)
+        expect(s, ha_running_on(s, vm) == vm % s->n_hosts, "each VM runs on its own host");
 }
 
 static bool is_cluster_down(const struct sim *s)

@@ -33,6 +33,7 @@ void recovery_collect_restart_attempts(struct recovery_round *r)
             r->attempts[r->n_attempts++] = (struct recovery_attempt){
                 .item = item,
                 .open = !plan_state_ended(p->state) && !plan_action_ended(plan_item_state(item)),
+                .planned = p->made_at,
                 .ended = end_of(r, p, item)};
         }
     }
@@ -61,16 +62,15 @@ bool recovery_vm_needs_restart(const struct recovery_round *r, const Skein__VmRe
 }
 
 /* A request resets the attempts. For example, a cluster start follows the starts that the shutdown
- * refused.
- */
+ * refused. The leader cancels some of those before they have a permit. */
 static bool precedes_request(const struct recovery_round *r, const struct recovery_attempt *a,
                              const Skein__VmRecord *vm)
 {
-    if (vm->n_interruptions == 0 || a->item->permit == NULL)
+    if (vm->n_interruptions == 0)
         return false;
     const Skein__VmInterruption *last = vm->interruptions[vm->n_interruptions - 1];
     bool is_requested = last->proof == HA_PROOF(REQUEST) && (msec)last->at_ms <= r->s->now.wall;
-    return is_requested && a->item->permit->issued_at_ms < last->at_ms;
+    return is_requested && a->planned < (msec)last->at_ms;
 }
 
 /* An attempt that a leader change has voided says nothing about its host. */

@@ -14,7 +14,7 @@
 struct recovery_attempt {
     const struct plan_item *item;
     bool open;
-    msec ended; /* wall */
+    msec planned, ended; /* wall */
 };
 
 struct recovery_round {
