@@ -4,6 +4,7 @@
 
 #include "planner/core/constraints/lower_classes.h"
 #include "planner/core/constraints/survive.h"
+#include "planner/core/repair_room.h"
 #include "planner/core/room.h"
 #include "proto/base/util.h"
 
@@ -13,6 +14,7 @@
 /* In a large fleet, make_way() looks for a new host for at most this many VMs, for each VM that
  * fits nowhere. Each such search examines all hosts. */
 #define MAKE_WAY_TRIES 16
+#define CHAINS_ALL 20000 /* hosts that repair_room_admit() may examine for the whole drain */
 
 struct waiting {
     int vm, hosts;
@@ -171,7 +173,7 @@ static int place_all(struct solve *x, const struct waiting *list, int n, bool ti
 {
     const struct instance *in = x->s->in;
     _cleanup_(freep) bool *takes = xcalloc((size_t)in->n_hosts + 1, sizeof *takes);
-    int64_t budget = ROOM_ALL;
+    int64_t budget = ROOM_ALL, chain_budget = CHAINS_ALL;
     int left = 0;
     for (int h = 0; h < in->n_hosts; h++)
         takes[h] = !in->closed[h];
@@ -189,7 +191,11 @@ static int place_all(struct solve *x, const struct waiting *list, int n, bool ti
     }
     for (int i = 0; i < n; i++) {
         int vm = list[i].vm;
-        left += x->s->at[vm] == in->initial[vm] && !(solve_may_move(x, vm) && squeeze_in(x, vm));
+        if (x->s->at[vm] != in->initial[vm])
+            continue;
+        if (solve_may_move(x, vm) && !squeeze_in(x, vm))
+            repair_room_admit(x, vm, &chain_budget);
+        left += x->s->at[vm] == in->initial[vm];
     }
     return left;
 }

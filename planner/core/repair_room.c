@@ -248,3 +248,20 @@ bool repair_room_make(struct solve *x, const bool *concerned, int64_t *budget)
     free(c.links);
     return n_found > 0;
 }
+
+bool repair_room_admit(struct solve *x, int vm, int64_t *budget)
+{
+    const struct instance *in = x->s->in;
+    if (in->n_rules == 0 || *budget <= 0)
+        return false;
+    _cleanup_(freep) bool *none = xcalloc((size_t)in->n_vms + 1, sizeof *none);
+    struct chain c = {.x = x, .concerned = none, .budget = budget};
+    bool has_moved = false;
+    c.is_taken = xcalloc((size_t)in->n_vms + 1, sizeof *c.is_taken);
+    for (int h = 0; h < in->n_hosts && !has_moved && !is_spent(&c); h++)
+        if (suits(&c, vm, h) && find_obstacle(&c, vm, h).rule >= 0)
+            has_moved = bring(&c, vm, h, DEPTH_MAX);
+    free(c.is_taken);
+    free(c.links);
+    return has_moved;
+}

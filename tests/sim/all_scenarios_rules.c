@@ -65,6 +65,20 @@ static void drain_clears_host(struct sim *s)
     EXPECT_WITHIN(s, 4 * MINUTE, all_count_vms(s, HV1) == 0);
 }
 
+/* Both other hosts run only VMs of an exclusive rule, so one of them must give all of its VMs up.
+ */
+static void drain_gathers_exclusive_vms(struct sim *s)
+{
+    json_t *vms = json_array();
+    for (int vm = 0; vm < s->n_vms; vm++)
+        if (ha_running_on(s, vm) != HV1)
+            json_array_append_new(vms, json_string(s->uuids[vm]));
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s, s:s, s:o}}", "type", "rule-add", "rule", "name",
+                                    "alone", "type", "exclusive", "vms", vms)));
+    send_for_hosts(s, "drain", HV1);
+    EXPECT_WITHIN(s, 4 * MINUTE, all_count_vms(s, HV1) == 0);
+}
+
 static void restart_clears_host(struct sim *s)
 {
     reserve_host_for_first_vm(s);
@@ -150,6 +164,7 @@ const struct all_scenario all_rule_scenarios[] = {
     {"drain-clears-host", 3, "", "12233", .play = drain_clears_host},
     {"drain-clears-host-of-three", 3, "", "1222333", .play = drain_clears_host},
     {"drain-clears-host-of-four", 3, "", "122223333", .play = drain_clears_host},
+    {"drain-gathers-exclusive-vms", 3, "", "1122223333", .play = drain_gathers_exclusive_vms},
     {"restart-clears-host", 3, "ha", "12233", .play = restart_clears_host},
     {"restart-clears-host-of-three", 3, "ha", "1222333", .play = restart_clears_host},
     {"restart-clears-host-of-four", 3, "ha", "122223333", .play = restart_clears_host},
