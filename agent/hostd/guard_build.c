@@ -54,6 +54,20 @@ int guard_require_defined_on_peer(struct check *c, struct err *err)
     return require_on_peer(c, false, err);
 }
 
+/* ERR_CONFLICT makes the agent accept this host's copy, so a missing answer has another code. */
+int guard_require_second_copy(struct check *c, struct err *err)
+{
+    const struct hv_move *move = &c->job->move;
+    struct hv_seen seen;
+    struct err why;
+    if (look(c, HV_LOOK_REMOTE, &seen, &why) < 0)
+        return err_set(err, ERR_UNAVAILABLE, "cannot confirm that %s has VM %s: %s", move->to,
+                       move->vm, why.msg);
+    if (!seen.present)
+        return err_set(err, ERR_CONFLICT, "VM %s is not defined on %s", move->vm, move->to);
+    return 0;
+}
+
 /* A grant never expires, but the approval of a shutdown must not stop the VM on another day. */
 int guard_require_recent_shutdown(struct check *c, struct err *err)
 {

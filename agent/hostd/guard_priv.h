@@ -55,5 +55,6 @@ int guard_build_wake(struct check *c, struct err *err);
 int guard_require_defined_on_peer(struct check *c, struct err *err);
 int guard_require_recent_shutdown(struct check *c, struct err *err);
 int guard_require_running_on_peer(struct check *c, struct err *err);
+int guard_require_second_copy(struct check *c, struct err *err);
 
 #endif

@@ -94,7 +94,7 @@ static const struct operation operations[] = {
     [HOSTD_OP(FORGET_COPY)] = {EVIDENCE_HA_ENABLED, .kind = HV_FORGET, .forget = HV_FORGET_COPY,
                                .build = guard_require_running_on_peer},
     [HOSTD_OP(FORGET_LATE_COPY)] = {EVIDENCE_NONE, .kind = HV_FORGET, .forget = HV_FORGET_LATE_COPY,
-                                    .build = guard_require_running_on_peer},
+                                    .build = guard_require_second_copy},
     [HOSTD_OP(FORGET_MIGRATION)] = {EVIDENCE_HA_ENABLED, .kind = HV_FORGET,
                                     .forget = HV_FORGET_MIGRATION},
     [HOSTD_OP(FORGET_PANIC)] = {EVIDENCE_HA_ENABLED, .kind = HV_FORGET, .forget = HV_FORGET_PANIC},

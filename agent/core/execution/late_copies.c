@@ -7,8 +7,6 @@
 #define BEGIN_MS 5000 /* the other host's answer is valid for this long */
 #define JOBS_MAX 8
 #define RETRY_MS 10000
-/* skein-hostd destroys no copy that has run for longer, because users may need its data. */
-#define GIVE_UP_MS (15 * (msec)60000)
 
 static void start_job(struct late_copy *c, struct step *s, enum hv_kind kind)
 {
@@ -34,12 +32,13 @@ static void update_list(struct late_copies *l, const struct step *s,
     while ((vm = reporter_next_late_copy(reporter, s->conf->host, &cursor)) != NULL) {
         struct late_copy *c = FIND_BY_TEXT(l->items, l->n, uuid, vm->uuid);
         if (c == NULL) {
-            c = ARRAY_APPEND(l->items, l->n, l->cap, (struct late_copy){.first_mono = s->now.mono});
+            c = ARRAY_APPEND(l->items, l->n, l->cap, (struct late_copy){0});
             snprintf(c->uuid, sizeof c->uuid, "%s", vm->uuid);
             snprintf(c->vm, sizeof c->vm, "%s", vm->name);
         }
         if (c->job == 0)
             snprintf(c->host, sizeof c->host, "%s", vm->host);
+        c->is_recorded_as_running = ha_vm_runs_on_its_host(vm);
         c->is_listed = true;
     }
     for (size_t i = l->n; i-- > 0;)
@@ -61,12 +60,15 @@ void late_copies_tick(struct late_copies *l, struct step *s, const struct report
     }
 }
 
-static enum tri runs_on_other_host(const struct hv_result *result)
+static enum tri belongs_to_other_host(const struct late_copy *c, const struct hv_result *result)
 {
     if (result->err.code != ERR_OK)
         return TRI_UNKNOWN;
-    if (!result->seen.present || result->seen.state == SKEIN__VM_STATE__VM_STOPPED)
+    if (!result->seen.present)
         return TRI_NO;
+    /* Once the shutdown is recorded, the reporter lists only a copy that has disks of its own. */
+    if (result->seen.state == SKEIN__VM_STATE__VM_STOPPED)
+        return c->is_recorded_as_running ? TRI_UNKNOWN : TRI_YES;
     /* A migration may be one to this host. Any other job, such as a backup, changes nothing. */
     if (result->seen.job && result->seen.job_name[0] == '\0')
         return TRI_UNKNOWN;
@@ -78,20 +80,19 @@ static enum tri runs_on_other_host(const struct hv_result *result)
 /* Returns true if the copy's check has ended. */
 static bool take_result(struct late_copy *c, struct step *s, const struct hv_result *result)
 {
-    bool is_last_attempt = s->now.mono - c->first_mono >= GIVE_UP_MS;
     if (result->kind == HV_LOOK_REMOTE) {
-        enum tri runs = runs_on_other_host(result);
-        if (runs == TRI_YES)
+        enum tri belongs = belongs_to_other_host(c, result);
+        if (belongs == TRI_YES)
             start_job(c, s, HV_FORGET);
-        return runs == TRI_NO || (runs == TRI_UNKNOWN && is_last_attempt);
+        return belongs == TRI_NO;
     }
     if (result->err.code == ERR_OK) {
         effect_audit(s, "ha.copy_removed", "{s:s, s:s, s:s, s:s}", "vm", c->vm, "uuid", c->uuid,
                      "removed", "second copy after a boot", "belongs_to", c->host);
         return true;
     }
-    /* ERR_CONFLICT means that this copy must not be destroyed. */
-    if (result->err.code != ERR_CONFLICT && !is_last_attempt)
+    /* ERR_CONFLICT means that this copy must not be stopped. */
+    if (result->err.code != ERR_CONFLICT)
         return false;
     effect_notice(s, "the second copy of VM %s keeps running: %s", c->vm, result->err.msg);
     return true;

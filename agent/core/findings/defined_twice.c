@@ -23,11 +23,14 @@ static bool is_superseded(const struct ha *ha, const char *uuid, const char *hos
     return record != NULL && ha_is_superseded(record, host);
 }
 
-/* Returns true if the VM last ran on the host. The host's report and the inventory must agree,
- * because the host's clock may be wrong, and the inventory also lists VMs that never ran. */
-static bool last_ran_on(const struct ha *ha, const Skein__VmDetail *vm, const char *host)
+/* Returns true if the host has the current VM. The host's report and the inventory must agree,
+ * because the host's clock may be wrong, an outdated copy can start with its host, and the
+ * inventory also lists VMs that never ran. */
+static bool is_current(const struct ha *ha, const Skein__VmDetail *vm, const char *host)
 {
     const Skein__VmRecord *record = ha_vm(ha, vm->uuid);
+    if (!is_shut_off(vm))
+        return record == NULL || text_is(record->host, host) || ha_holder(record, host) != NULL;
     return vm->last_run_ms > 0 && (record == NULL || strcmp(record->host, host) == 0);
 }
 
@@ -49,7 +52,7 @@ static bool examine(const struct view *view, const struct ha *ha, const char *uu
         if (ret->copy != NULL && ret->copy->last_run_ms >= copy->last_run_ms)
             continue;
         *ret = (struct defined_twice){vm, host->name, other->name, copy,
-                                      !is_shut_off(vm) || last_ran_on(ha, vm, host->name)};
+                                      is_current(ha, vm, host->name)};
     }
     return ret->copy != NULL;
 }

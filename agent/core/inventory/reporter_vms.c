@@ -24,6 +24,8 @@
 #define ARRIVAL_WAIT_MS 5000
 /* By then, a new agent has described every VM whose storage responds. */
 #define DESCRIBED_AFTER_OBSERVATIONS 20
+/* About 15 minutes. A VM that is still shut off by then does not start with its host. */
+#define AUTOSTART_OBSERVATIONS 300
 #define STATEMENT_DEFINITION_BYTES (256u << 10)
 
 /* The upper half of a fingerprint covers the XML and the signing key. The lower half covers the
@@ -151,6 +153,8 @@ static void take_vm(struct reporter *r, const Skein__VmDetail *observed,
     if (vm->observed == 0) /* autostart can also follow the first observation */
         vm->may_be_late = !r->compared && (observed->autostart || is_active(presence_of(observed)));
     if (observed->migrated)
+        vm->may_be_late = false;
+    if (r->observed > AUTOSTART_OBSERVATIONS && !is_active(presence_of(observed)))
         vm->may_be_late = false;
     vm->observed = r->observed;
     vm->presence = presence_of(observed);
@@ -374,7 +378,15 @@ static bool is_late_copy(const struct reporter *r, const char *host, const struc
     if (text_is(record->host, host) || text_is(record->destination, host))
         return false;
     const Skein__VmHolder *own = ha_holder(record, host);
-    return ha_vm_runs_on_its_host(record) && (own == NULL || own->boot != r->boot);
+    if (own != NULL && own->boot == r->boot)
+        return false;
+    if (ha_vm_runs_on_its_host(record))
+        return true;
+    /* Such a record does not say that its host has the current disks. */
+    if (record->missing || record->unverified)
+        return false;
+    /* On shared disks, a VM that is off elsewhere has no newer data there. */
+    return vm->detail->pending || vm->detail->local_disk_mib > 0;
 }
 
 const Skein__VmRecord *reporter_next_late_copy(const struct reporter *r, const char *host,
@@ -382,8 +394,11 @@ const Skein__VmRecord *reporter_next_late_copy(const struct reporter *r, const c
 {
     while (*cursor < r->n_vms) {
         const struct local_vm *vm = &r->vms[(*cursor)++];
-        if (vm->presence == HA_PRESENCE(RUNS) && is_late_copy(r, host, vm))
-            return reporter_record(r, vm->uuid);
+        if (vm->presence != HA_PRESENCE(RUNS) || !is_late_copy(r, host, vm))
+            continue;
+        const Skein__VmRecord *record = reporter_record(r, vm->uuid);
+        if (ha_vm_runs_on_its_host(record) || !vm->detail->pending) /* its disks must be known */
+            return record;
     }
     return NULL;
 }

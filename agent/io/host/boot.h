@@ -3,6 +3,7 @@
 #define SKEIN_AGENT_IO_HOST_BOOT_H
 
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "proto/base/units.h"
 
@@ -12,5 +13,7 @@ uint64_t boot_identity(void);
 
 /* Returns the time since process 1 started, or INT64_MAX if that is not known. */
 msec boot_get_age(void);
+/* Returns how long after process 1 the process started, or INT64_MAX if that is not known. */
+msec boot_get_age_at_start_of(pid_t pid);
 
 #endif

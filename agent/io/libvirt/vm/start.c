@@ -3,7 +3,6 @@
 
 #include "agent/io/config/host_security.h"
 #include "agent/io/definition/state.h"
-#include "agent/io/host/boot.h"
 #include "agent/io/hypervisor/start_gate.h"
 #include "agent/io/libvirt/host/host.h"
 #include "agent/io/libvirt/libvirt.h"
@@ -13,15 +12,13 @@
 #include "agent/io/libvirt/vm/autostart.h"
 #include "agent/io/libvirt/vm/gate_probe.h"
 #include "agent/io/libvirt/vm/kept_metadata.h"
+#include "agent/io/libvirt/vm/late_copy.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "proto/base/console_password.h"
 #include "proto/base/log.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
 #include "tls/pki/file.h"
-
-/* A second copy that has run for longer may have data that users need, so they decide. */
-#define LATE_COPY_MS (15 * (msec)60000)
 
 static int check_shared_disk(const struct host_pools *pools, const struct domain_xml *d,
                              struct domain_disk *disk, struct err *err)
@@ -141,11 +138,6 @@ static bool may_forget(enum hv_forget what, const struct hv_seen *seen)
     /* If the crashed guest has a job, libvirt is still writing the core dump, so wait. */
     if (what == HV_FORGET_PANIC)
         return seen->state == SKEIN__VM_STATE__VM_CRASHED && !seen->job;
-    if (what == HV_FORGET_LATE_COPY) {
-        bool has_started_here =
-            strcmp(seen->reason, "booted") == 0 || strcmp(seen->reason, "restored") == 0;
-        return has_started_here && seen->persistent && !seen->job && boot_get_age() < LATE_COPY_MS;
-    }
     if (what == HV_FORGET_MIGRATION)
         return strcmp(seen->reason, HV_REASON_MIGRATING) == 0 ||
                strcmp(seen->reason, HV_REASON_POSTCOPY) == 0 ||
@@ -187,6 +179,8 @@ static int forget(const struct libvirt *lv, virConnectPtr conn, const struct hv_
     if (dom == NULL)
         return virGetLastErrorCode() == VIR_ERR_NO_DOMAIN ? 0
                                                           : libvirt_error(err, "VM %s", move->vm);
+    if (move->forget == HV_FORGET_LATE_COPY)
+        return late_copy_stop(lv, dom, move, late_copy_read_facts(dom, move->uuid), err);
     struct hv_seen seen;
     if (libvirt_seen(dom, &seen, err) < 0)
         return -(int)err->code;
@@ -196,9 +190,6 @@ static int forget(const struct libvirt *lv, virConnectPtr conn, const struct hv_
         return err_set(err, ERR_CONFLICT, "VM %s has changed its state", move->vm);
     if (active && virDomainDestroy(dom) < 0)
         return libvirt_error(err, "stopping the obsolete copy of VM %s", move->vm);
-    /* The stop must be audited in any case. If the flag remains, the next boot repeats the stop. */
-    if (move->forget == HV_FORGET_LATE_COPY)
-        autostart_suspend(dom, &(struct err){0});
     if (!seen.persistent || !undefines)
         return 0;
     if (!active)

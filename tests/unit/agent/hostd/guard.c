@@ -433,12 +433,12 @@ static void a_crashed_vm_starts_without_approval(void **state _unused_)
     assert_ok(start_without_approval(), &err);
 }
 
-static void a_late_copy_is_destroyed_only_if_the_vm_runs_elsewhere(void **state _unused_)
+static void a_late_copy_is_stopped_only_if_another_host_has_the_vm(void **state _unused_)
 {
 #define LATE_COPY .kind = HV_FORGET, .move.to = "hv2", .move.forget = HV_FORGET_LATE_COPY
+    host.there = (struct hv_seen){.present = false};
+    refused(RUN(LATE_COPY), ERR_CONFLICT, "not defined on hv2");
     host.there = (struct hv_seen){.present = true, .state = SKEIN__VM_STATE__VM_STOPPED};
-    refused(RUN(LATE_COPY), ERR_CONFLICT, "not running on hv2");
-    host.there.state = SKEIN__VM_STATE__VM_RUNNING;
     assert_ok(RUN(LATE_COPY), &err);
 }
 
@@ -641,7 +641,7 @@ int main(void)
         TEST(only_a_recent_shutdown_is_repeated),
         TEST(only_a_vm_that_a_reboot_has_stopped_starts_without_approval),
         TEST(a_crashed_vm_starts_without_approval),
-        TEST(a_late_copy_is_destroyed_only_if_the_vm_runs_elsewhere),
+        TEST(a_late_copy_is_stopped_only_if_another_host_has_the_vm),
         TEST(a_shipped_policy_cannot_pose_as_a_drain),
         TEST(a_standing_order_keeps_its_hourly_limit),
         TEST(a_restart_without_a_seal_is_not_privileged),

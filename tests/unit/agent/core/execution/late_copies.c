@@ -90,22 +90,24 @@ static void a_backup_or_a_users_pause_delays_nothing(void **state _unused_)
 
 static void the_only_copy_keeps_running(void **state _unused_)
 {
-    static const struct hv_result answers[] = {
-        {.seen.present = false},
-        {.seen = {.present = true, .state = SKEIN__VM_STATE__VM_STOPPED}},
-    };
-    for (size_t i = 0; i < ARRAY_SIZE(answers); i++) {
-        struct checks checks = play(answers[i], 60 * SECOND);
-        assert_int_equal(checks.n_looks, 1);
-        assert_int_equal(checks.n_destroyed, 0);
-    }
+    struct checks checks = play((struct hv_result){.seen.present = false}, 60 * SECOND);
+    assert_int_equal(checks.n_looks, 1);
+    assert_int_equal(checks.n_destroyed, 0);
 }
 
-static void users_decide_after_15_minutes(void **state _unused_)
+static void the_other_copy_need_not_run(void **state _unused_)
 {
-    struct checks checks = play((struct hv_result){.err.code = ERR_TIMEOUT}, 901 * SECOND);
-    assert_int_equal(checks.n_looks, 91);
-    assert_int_equal(checks.n_destroyed, 0);
+    const struct hv_result off = {.seen = {.present = true, .state = SKEIN__VM_STATE__VM_STOPPED}};
+    struct checks checks = play(off, 60 * SECOND);
+    assert_int_equal(checks.n_looks, 1);
+    assert_int_equal(checks.n_destroyed, 1);
+}
+
+static void the_check_has_no_time_limit(void **state _unused_)
+{
+    struct checks checks = play((struct hv_result){.err.code = ERR_TIMEOUT}, 3000 * SECOND);
+    assert_int_equal(checks.n_looks, 301);
+    assert_int_equal(checks.n_destroyed, 1);
 }
 
 int main(void)
@@ -114,7 +116,8 @@ int main(void)
         cmocka_unit_test(an_unclear_answer_is_asked_for_again),
         cmocka_unit_test(a_backup_or_a_users_pause_delays_nothing),
         cmocka_unit_test(the_only_copy_keeps_running),
-        cmocka_unit_test(users_decide_after_15_minutes),
+        cmocka_unit_test(the_other_copy_need_not_run),
+        cmocka_unit_test(the_check_has_no_time_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -132,6 +132,18 @@ static void a_running_vm_with_an_old_definition_is_a_finding(void **state _unuse
     assert_int_equal(findings(&f), 0);
 }
 
+static void a_copy_that_the_inventory_lacks_outdates_no_definition(void **state _unused_)
+{
+    WITH_FLEET;
+    _cleanup_(freep) struct defined_twice *items = NULL;
+    size_t total;
+    record(&f, "hv1");
+    report(&f, "hv1", STOPPED, 1000);
+    report(&f, "hv3", SKEIN__VM_STATE__VM_RUNNING, 0);
+    assert_int_equal(duplicate_vm_list_defined_twice(f.view, f.ha, 1, &items, &total), 1);
+    assert_false(items[0].is_certain);
+}
+
 static void assert_remedy(const struct defined_twice *d, const char *command)
 {
     _cleanup_(freep) char *remedy = duplicate_vm_describe_remedy(d);
@@ -166,6 +178,7 @@ int main(void)
         cmocka_unit_test(without_a_known_run_no_host_starts_it),
         cmocka_unit_test(an_unreachable_host_keeps_its_claim),
         cmocka_unit_test(a_running_vm_with_an_old_definition_is_a_finding),
+        cmocka_unit_test(a_copy_that_the_inventory_lacks_outdates_no_definition),
         cmocka_unit_test(no_remedy_removes_a_last_definition),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

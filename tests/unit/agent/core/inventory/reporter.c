@@ -1,5 +1,5 @@
-/* Which VMs a host reports as protected while the selection of high availability changes. The test
- * plays the leader and the hypervisor of one reporter. */
+/* Which VMs a host reports as protected while the selection of high availability changes, and which
+ * it holds back after a boot. The test plays the leader and the hypervisor of one reporter. */
 #include "tests/lib/test.h"
 
 #include "agent/core/ha/protection.h"
@@ -43,6 +43,7 @@ struct fixture {
     struct ha *ha;
     struct reporter *reporter;
     const char *tag; /* of db1, as its host knows it */
+    uint64_t local_disk_mib;
     struct err err;
 };
 
@@ -110,6 +111,7 @@ static void observe(struct fixture *f)
     vm.uuid = (char *)DB1;
     vm.name = (char *)"db1";
     CODEC_SET(&vm, state, SKEIN__VM_STATE__VM_RUNNING);
+    CODEC_SET(&vm, local_disk_mib, f->local_disk_mib);
     vm.tags = tags;
     vm.n_tags = 1;
     summary.host = (char *)"hv1";
@@ -219,6 +221,35 @@ static void a_new_selection_does_not_protect_an_unselected_vm(void **arg)
     assert_int_equal(time_until(f, true, 300 * SECOND), -1);
 }
 
+/* db1 is shut off on hv3, and starts with this host. Returns the host of its record afterwards. */
+static const char *boot_beside_stopped_vm(struct fixture *f)
+{
+    Skein__VmReport vm = SKEIN__VM_REPORT__INIT, *list[] = {&vm};
+    Skein__HostStatement statement = SKEIN__HOST_STATEMENT__INIT;
+    reporter_free(f->reporter);
+    ha_free(f->ha);
+    f->ha = ha_new();
+    f->reporter = reporter_new(f->view);
+    vm.uuid = (char *)DB1;
+    vm.presence = HA_PRESENCE(STOPPED);
+    statement.sequence = 1;
+    statement.vms = list;
+    statement.n_vms = 1;
+    assert_ok(ha_apply_statement(f->ha, "hv3", &statement, next_entry(f), &f->err), &f->err);
+    reporter_leader(f->reporter, "hv2");
+    assert_int_equal(time_until(f, true, 1800 * SECOND), -1);
+    return ha_vm(f->ha, DB1)->host;
+}
+
+static void a_copy_with_its_own_disks_does_not_take_the_record(void **arg)
+{
+    struct fixture *f = *arg;
+    assert_string_equal(boot_beside_stopped_vm(f), "hv1");
+    f->local_disk_mib = 1024;
+    assert_string_equal(boot_beside_stopped_vm(f), "hv3");
+    assert_non_null(reporter_next_late_copy(f->reporter, "hv1", &(size_t){0}));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -228,6 +259,7 @@ int main(void)
         TEST(a_vm_whose_new_tag_arrives_in_time_stays_protected),
         TEST(removing_the_new_tag_ends_the_protection_at_once),
         TEST(a_new_selection_does_not_protect_an_unselected_vm),
+        TEST(a_copy_with_its_own_disks_does_not_take_the_record),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
