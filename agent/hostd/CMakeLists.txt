@@ -10,6 +10,7 @@ add_library(skein_agent_hostd STATIC
     operations.c
     prepare.c
     program.c
+    release.c
     serve.c)
 target_link_libraries(skein_agent_hostd PUBLIC skein_hostd_shared)
 

@@ -13,6 +13,7 @@
 
 #include "agent/hostd/hostd.h"
 #include "agent/hostd/prepare.h"
+#include "agent/hostd/release.h"
 #include "agent/io/base/sd_notify.h"
 #include "agent/io/certificates/revoker.h"
 #include "agent/io/host/probe.h"
@@ -35,7 +36,8 @@
 
 static const char help[] =
     "skein-hostd - do the work of the Skein agent that needs root\n\n"
-    "usage: skein-hostd [-c FILE] [--prepare | --accept-pool POOL | --delete-copies]\n\n"
+    "usage: skein-hostd [-c FILE] [--prepare | --accept-pool POOL | --delete-copies |\n"
+    "                              --release-vms]\n\n"
     "  -c FILE        read this configuration file (default /etc/skein/agent.conf)\n"
     "  --prepare      give the agent's files to the user " HOSTD_USER ", then exit;\n"
     "                 run it before each start of the agent\n"
@@ -44,6 +46,8 @@ static const char help[] =
     "                 then exit; run it as root after a deliberate change\n"
     "  --delete-copies\n"
     "                 delete the kept copies of disks in all storage pools, then exit\n"
+    "  --release-vms  restore the autostart flags that Skein has cleared, then exit;\n"
+    "                 fail if the overlay of an interrupted move remains\n"
     "  -V, --version  print the version and exit\n"
     "  -h, --help     print this help and exit\n\n"
     "skein-hostd serves one agent on " HOSTD_SOCKET ", and exits when that agent exits.\n"
@@ -170,6 +174,15 @@ static int delete_copies(struct err *err)
     return rc;
 }
 
+static int release_vms(struct err *err)
+{
+    if (geteuid() != 0)
+        return err_set(err, ERR_DENIED, "only root can release the VMs");
+    if (config_parse(hostd.config_path, &hostd.config, err) < 0)
+        return -(int)err->code;
+    return hostd_release_vms(hostd.config->hypervisor, hostd.config->host_dir, stdout, err);
+}
+
 static int run(bool prepares, struct err *err)
 {
     const struct passwd *user = getpwnam(HOSTD_USER);
@@ -199,18 +212,22 @@ static int run(bool prepares, struct err *err)
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {
-        {"help", no_argument, NULL, 'h'},          {"version", no_argument, NULL, 'V'},
-        {"prepare", no_argument, NULL, 'p'},       {"accept-pool", required_argument, NULL, 'a'},
-        {"delete-copies", no_argument, NULL, 'd'}, {0}};
+    static const struct option options[] = {{"help", no_argument, NULL, 'h'},
+                                            {"version", no_argument, NULL, 'V'},
+                                            {"prepare", no_argument, NULL, 'p'},
+                                            {"accept-pool", required_argument, NULL, 'a'},
+                                            {"delete-copies", no_argument, NULL, 'd'},
+                                            {"release-vms", no_argument, NULL, 'r'},
+                                            {0}};
     struct err err = {0};
-    bool prepares = false, deletes = false;
+    bool prepares = false, deletes = false, releases = false;
     const char *pool = NULL;
     revoker_main_if_asked(argc, argv);
     start_gate_main_if_asked(argc, argv);
     int c;
-    while ((c = getopt_long(argc, argv, "c:Vh", options, NULL)) > 0 && strchr("cpad", c) != NULL) {
+    while ((c = getopt_long(argc, argv, "c:Vh", options, NULL)) > 0 && strchr("cpadr", c) != NULL) {
         deletes = deletes || c == 'd';
+        releases = releases || c == 'r';
         prepares = prepares || c == 'p';
         if (c == 'c')
             hostd.config_path = optarg;
@@ -233,6 +250,8 @@ int main(int argc, char **argv)
     int rc;
     if (deletes)
         rc = delete_copies(&err);
+    else if (releases)
+        rc = release_vms(&err);
     else if (pool != NULL)
         rc = accept_pool(pool, &err);
     else

@@ -133,12 +133,14 @@ systemd-sysusers skein-agent.conf || :
 # Without the agent, its start gate would refuse every protected VM, and its nftables table every migration.
 %preun agent
 if [ "$1" -eq 0 ]; then
-    # Hosts in standby stay off without the agents, and the remaining hosts need a quorum.
+    # Hosts in standby and stopped VMs stay off without the agents, and the remaining hosts need a quorum.
     if timeout 10 skein setup --undo --dry-run 2>&1 | grep SKEIN_FORCE_REMOVAL >&2; then
         exit 1
     fi
     systemctl --quiet --no-reload disable skein-agent.service skein-report.timer || :
     [ ! -d /run/systemd/system ] || systemctl stop 'skein-*' || :
+    # Only an agent would restore the autostart flags of the VMs that Skein has stopped.
+    [ ! -d /var/lib/skein/agent ] || timeout 60 %{_prefix}/sbin/skein-hostd --release-vms || :
     # Without an agent, nothing would ever delete these copies of guests' disks.
     [ ! -d /var/lib/skein/pools ] || %{_prefix}/sbin/skein-hostd --delete-copies || :
     unlink %{_sysconfdir}/libvirt/hooks/qemu.d/50-skein-start-gate 2>/dev/null || :

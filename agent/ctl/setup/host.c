@@ -207,6 +207,19 @@ static void delete_kept_copies(void)
                 err.msg);
 }
 
+/* Only an agent would restore the autostart flags of the VMs that Skein has stopped. */
+static void release_vms(void)
+{
+    _cleanup_(freep) char *hostd = installed_path("sbin/skein-hostd"), *out = NULL;
+    struct err err;
+    if (hostd == NULL)
+        return;
+    if (run_program((const char *const[]){hostd, "--release-vms", NULL}, NULL, &out, &err) < 0)
+        fprintf(stderr, "warning: %s; check the VMs' disks and autostart flags yourself\n",
+                err.msg);
+    fputs(or_empty(out), stdout);
+}
+
 int host_undo(enum host_consent consent, struct err *err)
 {
     _cleanup_(undo_done) struct undo undo = {0};
@@ -236,6 +249,7 @@ int host_undo(enum host_consent consent, struct err *err)
                                "mode") == NULL;
     if ((rc = services_stop(&undo, err)) < 0)
         return rc;
+    release_vms();
     delete_kept_copies();
     unlink(START_GATE_HOOK); /* without an agent, the hook would refuse every protected VM */
     rmdir("/etc/libvirt/hooks/qemu.d"); /* fails if it has other hooks */

@@ -65,11 +65,39 @@ int undo_check_cluster(const json_t *status, const json_t *hosts, const json_t *
     return rc < 0 ? rc : check_quorum(status, hosts, leaving, err);
 }
 
+int undo_check_vms(const json_t *status, const json_t *vms, struct err *err)
+{
+    _cleanup_(buf_done) struct buf stopped = {0};
+    JSON_EACH (vm, json_at(vms, "vms")) {
+        if (!json_path_equals(status, "host", text_of(vm, "host")))
+            continue;
+        JSON_EACH (finding, json_at(status, "health"))
+            if (json_path_equals(finding, "code", "SKEIN_OVERLAY_LEFT") &&
+                json_path_equals(finding, "about", text_of(vm, "name")))
+                return err_set(err, ERR_CONFLICT,
+                               "the latest writes of VM %.100s are in an overlay that only the "
+                               "agent merges; first resolve SKEIN_OVERLAY_LEFT, or " OVERRIDE,
+                               text_of(vm, "name"));
+        if (json_path_equals(vm, "desired.state", "off-until"))
+            buf_addf(&stopped, "%s%s", stopped.len > 0 ? ", " : "", text_of(vm, "name"));
+    }
+    if (stopped.len == 0)
+        return 0;
+    return err_set(err, ERR_CONFLICT,
+                   "Skein has stopped these VMs, and they stay off without it: %.200s; first start "
+                   "them with skein vm start, or " OVERRIDE,
+                   stopped.data);
+}
+
 int undo_check_this_host(const struct cli *cli, struct err *err)
 {
     _cleanup_json_ json_t *hosts = fetch_optional(cli, "/v1/hosts?fields=name,state,alive");
     _cleanup_json_ json_t *status = hosts != NULL ? fetch_optional(cli, "/v1/status") : NULL;
     _cleanup_json_ json_t *leaving = host_list_parse(or_empty(getenv(UNDO_HOSTS_VARIABLE)));
     text_tidy_json(&hosts);
-    return undo_check_cluster(status, hosts, leaving, err);
+    _cleanup_json_ json_t *vms =
+        status != NULL ? fetch_optional(cli, "/v1/vms?fields=name,host,desired") : NULL;
+    text_tidy_json(&vms);
+    int rc = undo_check_vms(status, vms, err);
+    return rc < 0 ? rc : undo_check_cluster(status, hosts, leaving, err);
 }

@@ -1,4 +1,4 @@
-/* undo_check.h - refuses to undo the setup of hosts that the rest of the cluster depends on. */
+/* undo_check.h - refuses to undo the setup of hosts that other hosts or VMs depend on. */
 #ifndef SKEIN_AGENT_CTL_SETUP_UNDO_CHECK_H
 #define SKEIN_AGENT_CTL_SETUP_UNDO_CHECK_H
 
@@ -11,6 +11,10 @@
  * names of the hosts that are undone beside the one that has answered. */
 int undo_check_cluster(const json_t *status, const json_t *hosts, const json_t *leaving,
                        struct err *err);
+
+/* Refuses while a VM of the answering host needs its agent. `vms` is the response of /v1/vms. Both
+ * responses may be NULL. */
+int undo_check_vms(const json_t *status, const json_t *vms, struct err *err);
 
 /* Asks this host's agent. An agent that does not answer neither votes nor wakes a host, so it
  * prevents nothing. */

@@ -51,17 +51,17 @@ records_changes() {
     lab exec "$dead" sh -c "virsh dumpxml --inactive db1 |
         sed \"s|</devices>|<graphics type='vnc' autoport='yes' passwd='s3cret'/></devices>|\" >/tmp/db1.xml"
     virsh_on "$dead" define /tmp/db1.xml
-    wait_until 5 definition_has db1 "<graphics type=.vnc."
+    wait_until 5 definition_has db1 "<graphics .*type=.vnc."
     no_finding SKEIN_VMS_DOWN
 }
 check "the inventory follows a shutdown and an edit" records_changes
 
 has_no_password() {
-    skein_on "$alive" ha definition db1 >"$WORK/db1.xml" 2>"$WORK/db1.err"
+    skein_on "$alive" ha definition db1 >"$WORK/db1.xml"
     lacks s3cret "$WORK/db1.xml"
-    has "had a console password" <"$WORK/db1.err"
+    has "<graphics passwd=" <"$WORK/db1.xml"
 }
-check "the stored definition has no console password" has_no_password
+check "the printed definition has another console password" has_no_password
 
 check "the VM with autostart is recorded as stopped" wait_until 10 availability_is auto1 stopped
 lab kill "$dead" power --silent
@@ -111,6 +111,8 @@ stops_old_copy() {
     wait_until 5 omits wiki virsh_on "$dead" list --all --autostart
 }
 check "the old copy of a restored VM is stopped, and loses its autostart" stops_old_copy
+check "the VMs can be released, as for an uninstallation" lab exec "$dead" skein-hostd --release-vms
+check "which does not give that flag back" omits wiki virsh_on "$dead" list --all --autostart
 
 restarts_crashed_vm() {
     local id

@@ -115,6 +115,8 @@ check "and one pauses" skein vm tag vm6 power_policy=lease lease=paused $(as adm
 check "the first stop is final" wait_until 90 desired_is vm4 off
 check "and has a time" wait_until 30 snapshot_has '.vms[] | select(.name == "vm4").stopped_at'
 check "the second one is not" wait_until 90 desired_is vm6 off-until
+check "so Skein cannot be removed from its host" is_refused_with "stay off without it: vm6" \
+    sim skein "$(skein vm list -o json | jq -r '.vms[] | select(.name == "vm6").host')" setup --undo --dry-run
 check "until its lease ends too" skein vm tag vm6 lease=ended $(as admin)
 check "which frees its room" wait_until 60 snapshot_has 'all(.vms[]; .stopped_by == null)'
 check "the policy is switched off" skein policy off --yes lease $(as admin)

@@ -42,17 +42,59 @@ static bool is_unguarded(const struct libvirt *lv, virDomainPtr dom)
     return list != NULL && virDomainGetUUIDString(dom, uuid) == 0 && strstr(list, uuid) != NULL;
 }
 
+static int restore_flag(virDomainPtr dom, struct err *err)
+{
+    unsigned flags = VIR_DOMAIN_AFFECT_CONFIG;
+    if (virDomainIsActive(dom) == 1)
+        flags |= VIR_DOMAIN_AFFECT_LIVE;
+    if (virDomainSetAutostart(dom, 1) < 0 ||
+        virDomainSetMetadata(dom, VIR_DOMAIN_METADATA_ELEMENT, NULL, NULL, XML_AUTOSTART_URI,
+                             flags) < 0)
+        return libvirt_error(err, "cannot restore the autostart of VM %s", virDomainGetName(dom));
+    return 0;
+}
+
 int autostart_resume(const struct libvirt *lv, virDomainPtr dom, const char *xml, struct err *err)
 {
     if (strstr(xml, XML_AUTOSTART_URI) == NULL || virDomainIsPersistent(dom) <= 0)
         return 0;
-    if (is_unguarded(lv, dom))
+    return is_unguarded(lv, dom) ? 0 : restore_flag(dom, err);
+}
+
+static int resume_for_good(virDomainPtr dom, struct buf *stopped, struct err *err)
+{
+    _cleanup_(freep) char *xml = virDomainGetXMLDesc(dom, VIR_DOMAIN_XML_INACTIVE);
+    if (xml == NULL)
+        return libvirt_error(err, "cannot read the definition of VM %s", virDomainGetName(dom));
+    if (strstr(xml, XML_AUTOSTART_URI) == NULL)
         return 0;
-    if (virDomainSetAutostart(dom, 1) < 0 ||
-        virDomainSetMetadata(dom, VIR_DOMAIN_METADATA_ELEMENT, NULL, NULL, XML_AUTOSTART_URI,
-                             VIR_DOMAIN_AFFECT_LIVE | VIR_DOMAIN_AFFECT_CONFIG) < 0)
-        return libvirt_error(err, "cannot restore the autostart of VM %s", virDomainGetName(dom));
-    return 0;
+    if (virDomainIsActive(dom) == 0)
+        buf_addf(stopped, "%s\n", virDomainGetName(dom));
+    return restore_flag(dom, err);
+}
+
+/* One VM's failure does not keep the others from their flag. */
+static int resume_on(virConnectPtr conn, struct buf *stopped, struct err *err)
+{
+    LIBVIRT_LIST(virDomain, vms, virConnectListAllDomains, conn,
+                 VIR_CONNECT_LIST_DOMAINS_PERSISTENT);
+    if (vms.n < 0)
+        return libvirt_error(err, "cannot list the VMs");
+    int rc = 0;
+    for (int i = 0; i < vms.n; i++)
+        if (resume_for_good(vms.items[i], stopped, err) < 0)
+            rc = -(int)err->code;
+    return rc;
+}
+
+int autostart_resume_all(const char *uri, struct buf *stopped, struct err *err)
+{
+    virConnectPtr conn = libvirt_connect(uri, false, err);
+    if (conn == NULL)
+        return -(int)err->code;
+    int rc = resume_on(conn, stopped, err);
+    virConnectClose(conn);
+    return rc;
 }
 
 /* A VM that is shut off gets its flag back with its next start. */

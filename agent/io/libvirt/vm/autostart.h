@@ -18,4 +18,8 @@ int autostart_resume(const struct libvirt *lv, virDomainPtr dom, const char *xml
  */
 int autostart_stand_in_for_gate(struct libvirt *lv, bool is_gate_denied, struct err *err);
 
+/* Restores all flags, because Skein leaves the host. Adds the names of those VMs that are shut off
+ * to `stopped`, one on each line. skein-hostd looks this function up by its name. */
+int autostart_resume_all(const char *uri, struct buf *stopped, struct err *err);
+
 #endif

@@ -1,4 +1,4 @@
-/* When skein setup --undo refuses on the host a, because the remaining hosts need it. */
+/* When skein setup --undo refuses on the host a, because other hosts or its VMs need it. */
 #include "tests/lib/test.h"
 
 #include "agent/ctl/setup/undo_check.h"
@@ -47,12 +47,33 @@ static void a_lost_quorum_prevents_nothing(void **state _unused_)
     assert_int_equal(undo_check_cluster(NULL, NULL, NULL, &(struct err){0}), 0);
 }
 
+static void stopped_vms_and_overlays_need_the_agent(void **state _unused_)
+{
+    struct err err;
+    _cleanup_json_ json_t *status = json_pack("{s:s, s:[]}", "host", "a", "health");
+    _cleanup_json_ json_t *vms =
+        json_pack("{s:[{s:s, s:s}, {s:s, s:s, s:{s:s}}]}", "vms", "name", "db", "host", "a", "name",
+                  "dev", "host", "b", "desired", "state", "off-until");
+    assert_ok(undo_check_vms(status, vms, &err), &err);
+
+    json_array_append_new(json_at(status, "health"),
+                          json_pack("{s:s, s:s}", "code", "SKEIN_OVERLAY_LEFT", "about", "db"));
+    assert_int_equal(undo_check_vms(status, vms, &err), -ERR_CONFLICT);
+    assert_non_null(strstr(err.msg, "VM db are in an overlay"));
+
+    json_object_set_new(status, "host", json_string("b"));
+    assert_int_equal(undo_check_vms(status, vms, &err), -ERR_CONFLICT);
+    assert_non_null(strstr(err.msg, "without it: dev;"));
+    assert_non_null(strstr(err.msg, "SKEIN_FORCE_REMOVAL"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_remaining_hosts_keep_their_quorum),
         cmocka_unit_test(a_whole_cluster_can_be_undone),
         cmocka_unit_test(a_lost_quorum_prevents_nothing),
+        cmocka_unit_test(stopped_vms_and_overlays_need_the_agent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

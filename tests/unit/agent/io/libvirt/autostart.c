@@ -1,4 +1,4 @@
-/* While libvirt cannot run the start gate, the VMs that it should guard have no autostart. */
+/* When the autostart flags that Skein has cleared return. */
 #include "tests/lib/test.h"
 
 #include <unistd.h>
@@ -66,10 +66,33 @@ static void a_denied_gate_suspends_the_autostart_of_its_vms(void **state _unused
     assert_int_equal(rmdir(state_dir), 0);
 }
 
+static void all_flags_return_when_skein_leaves(void **state _unused_)
+{
+    struct err err;
+    _cleanup_(buf_done) struct buf stopped = {0};
+    virConnectPtr conn = virConnectOpen("test:///default");
+    virDomainPtr resting = start_with_autostart(conn, "resting");
+    virDomainPtr manual = start_with_autostart(conn, "manual");
+    assert_int_equal(virDomainDestroy(resting), 0);
+    assert_ok(autostart_suspend(resting, &err), &err);
+    assert_int_equal(virDomainDestroy(manual), 0);
+    assert_int_equal(virDomainSetAutostart(manual, 0), 0);
+
+    assert_ok(autostart_resume_all("test:///default", &stopped, &err), &err);
+    assert_true(has_autostart(resting));
+    assert_false(has_autostart(manual));
+    assert_string_equal(stopped.data, "resting\n");
+
+    virDomainFree(resting);
+    virDomainFree(manual);
+    virConnectClose(conn);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_denied_gate_suspends_the_autostart_of_its_vms),
+        cmocka_unit_test(all_flags_return_when_skein_leaves),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
