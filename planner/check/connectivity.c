@@ -29,7 +29,7 @@ static bool loses_gateway(const json_t *here, const json_t *there)
 static const char *network_problem(const json_t *here, const json_t *there)
 {
     if (json_is_string(json_object_get(there, "silent_guest")))
-        return "another guest on the VM's network has not answered since it moved to the "
+        return "another guest on the VM's network stopped answering when it moved to the "
                "destination";
     if (!has(here, "uplink", "up"))
         return loses_gateway(here, there)

@@ -194,6 +194,7 @@ struct all_host {
     msec ready_at;              /* when its hypervisor last responded */
     msec running_at;            /* when its agent was last seen running */
     bool was_voter;             /* at the last look */
+    bool lacks_vlan;            /* other hosts cannot reach its guests */
     msec asleep_at;             /* when it last was */
     msec vote_needed_at;        /* when it last was a voter that had to be awake */
     bool was_seen_awake;        /* it has been well since its last standby */
@@ -212,6 +213,7 @@ enum all_drain_stop { DRAIN_STOP_NONE, DRAIN_STOP_PERMITTED, DRAIN_STOP_DONE };
 
 struct all_vm {
     enum all_vm_kind kind;
+    bool has_address;         /* the source of its migration probes the guest */
     bool moves_by_difference; /* its host describes its local disk */
     bool is_spare;            /* it is shut off from the start */
     bool is_unborn;           /* a user creates it later */

@@ -141,6 +141,9 @@ void all_describe_vm(const struct sim *s, int vm, Skein__VmDetail *detail)
     CODEC_SET(detail, local_disk_mib, kind == KIND_LOCAL_DISK ? LOCAL_DISK_MIB : 0);
     detail->blockers = blockers;
     detail->n_blockers = kind == KIND_IMMOVABLE;
+    static char *networks[] = {(char *)"lan"};
+    detail->networks = networks;
+    detail->n_networks = s->all->vms[vm].has_address;
     if (!s->all->vms[vm].moves_by_difference)
         return;
     static Skein__DiskImage images[SIM_VMS_MAX], *disks[SIM_VMS_MAX];

@@ -849,11 +849,14 @@ static const struct all_scenario scenarios[] = {
 const struct all_scenario *all_scenario_at(size_t i)
 {
     static const struct all_scenario *const lists[] = {
-        all_voter_scenarios,   all_disk_scenarios,        all_unattended_scenarios,
-        all_copy_scenarios,    all_preparation_scenarios, all_policy_scenarios,
-        all_cooling_scenarios, all_cluster_scenarios,     all_fallback_scenarios,
-        all_rule_scenarios,    all_upgrade_scenarios,     all_rival_scenarios,
-        all_start_scenarios,   all_record_scenarios,      scenarios};
+        all_voter_scenarios,       all_disk_scenarios,
+        all_unattended_scenarios,  all_copy_scenarios,
+        all_preparation_scenarios, all_policy_scenarios,
+        all_cooling_scenarios,     all_cluster_scenarios,
+        all_fallback_scenarios,    all_rule_scenarios,
+        all_upgrade_scenarios,     all_rival_scenarios,
+        all_start_scenarios,       all_record_scenarios,
+        all_network_scenarios,     scenarios};
     for (size_t k = 0; k < ARRAY_SIZE(lists); k++)
         for (const struct all_scenario *scenario = lists[k]; scenario->name != NULL; scenario++)
             if (i-- == 0)

@@ -14,7 +14,7 @@ extern const struct all_scenario all_voter_scenarios[], all_disk_scenarios[],
     all_unattended_scenarios[], all_copy_scenarios[], all_preparation_scenarios[],
     all_policy_scenarios[], all_cooling_scenarios[], all_cluster_scenarios[],
     all_fallback_scenarios[], all_rule_scenarios[], all_upgrade_scenarios[], all_rival_scenarios[],
-    all_start_scenarios[], all_record_scenarios[];
+    all_start_scenarios[], all_record_scenarios[], all_network_scenarios[];
 
 #define MINUTE ALL_MINUTE_MS
 #define COOLING_LOSS 2500 /* millicelsius per minute */

@@ -669,6 +669,22 @@ static uint64_t get_remaining_mib(const struct sim *s, int vm)
     return s->vm_mib[vm] * (uint64_t)left / (uint64_t)m->duration;
 }
 
+static bool reaches_guest(const struct sim *s, const struct sim_host *h, int vm)
+{
+    int host = ha_running_on(s, vm);
+    if (host < 0 || host == h->index)
+        return host >= 0;
+    return !s->all->hosts[host].lacks_vlan && !s->all->hosts[h->index].lacks_vlan;
+}
+
+static void add_answer(const struct sim *s, const struct sim_host *h, int vm, struct hv_result *r)
+{
+    if (s->all == NULL || !s->all->vms[vm].has_address || !reaches_guest(s, h, vm))
+        return;
+    _cleanup_(freep) char *subject = xasprintf(BASELINE_ANSWER "%s", s->uuids[vm]);
+    baseline_add(&r->baseline, "set", subject, "yes");
+}
+
 /* What a short call finds when it is carried out. */
 static void carry_out(struct sim *s, struct sim_host *h, const struct hv_job *job,
                       struct hv_result *r)
@@ -701,6 +717,15 @@ static void carry_out(struct sim *s, struct sim_host *h, const struct hv_job *jo
             err_set(&r->err, ERR_INCOMPATIBLE, "no lock guards its disk");
         else if (s->faults && sim_chance(s, 2000))
             err_set(&r->err, ERR_INCOMPATIBLE, "a device cannot move");
+        else
+            add_answer(s, h, vm, r);
+        break;
+    case HV_BASELINE:
+        add_answer(s, h, vm, r);
+        break;
+    case HV_REACH:
+        if (!reaches_guest(s, h, vm))
+            err_set(&r->err, ERR_TIMEOUT, "the guest does not answer");
         break;
     case HV_ADMIT:
         if (s->faults && sim_chance(s, 2000))
@@ -730,7 +755,6 @@ static void carry_out(struct sim *s, struct sim_host *h, const struct hv_job *jo
     case HV_DISK_TIDY:
         disks_call(s, h, job, r);
         break;
-    case HV_BASELINE: /* its hypervisors do not say */
     case HV_TRANSFER: /* its VMs have no such state */
     case HV_PROVE:    /* its hosts have no files */
     case HV_TAKE_PROOF:
@@ -755,7 +779,6 @@ static void carry_out(struct sim *s, struct sim_host *h, const struct hv_job *jo
     case HV_DEFINITION:
     case HV_FENCE:
     case HV_TELL:
-    case HV_REACH: /* no guest has an address */
     case HV_KINDS:
         break;
     }
@@ -787,6 +810,8 @@ void world_job(struct sim *s, struct sim_host *h, struct effect *e)
 {
     struct hv_job *job = xmemdup(e->job, sizeof *job);
     job->vm = NULL;
+    if (job->kind == HV_REACH) /* a guest's UUID serves as its address */
+        snprintf(job->move.uuid, sizeof job->move.uuid, "%s", job->definition);
     bool power = job->kind == HV_STANDBY || job->kind == HV_WAKE;
     bool order = job->kind == HV_MIGRATE || power;
     bool slow = h->hv_slow_until > s->now;

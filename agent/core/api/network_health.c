@@ -2,7 +2,9 @@
 
 #include "agent/core/fleet/reports.h"
 #include "agent/core/model/connectivity.h"
+#include "agent/core/model/silent_moves.h"
 #include "planner/core/model/network.h"
+#include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
@@ -102,17 +104,53 @@ static void check_bridges(const struct api_context *c, const struct view_host *h
     }
 }
 
+static void set_last_remedy(json_t *health, json_t *remedy)
+{
+    json_object_set_new(json_array_get(health, json_array_size(health) - 1), "remedy", remedy);
+}
+
 static void check_silent_guests(const struct api_context *c, const struct view_host *source,
                                 json_t *health)
 {
     for (size_t i = 0; i < source->capability->n_silent_guests; i++) {
         const Skein__SilentGuest *guest = source->capability->silent_guests[i];
         const Skein__VmDetail *vm = connectivity_silent_vm(c->view, guest, c->step->now.wall);
-        if (vm != NULL)
-            api_add_finding(health, CHECK_GUEST_SILENT, vm->name,
-                            json_sprintf("VM %s has not answered since its migration from %s to "
-                                         "%s; no other VM on its networks migrates there",
-                                         vm->name, source->name, guest->host));
+        if (vm == NULL)
+            continue;
+        api_add_finding(health, CHECK_GUEST_SILENT, vm->name,
+                        json_sprintf("VM %s has not answered since its migration from %s to "
+                                     "%s; no other VM on its networks migrates there",
+                                     vm->name, source->name, guest->host));
+        const struct plan *p = silent_moves_find_waiting_return(c->state, guest->uuid);
+        if (p != NULL)
+            set_last_remedy(health, json_sprintf("to return the guest to %s, run: %s", source->name,
+                                                 SHELL("skein plan approve %s", p->body->id)));
+        else if (admin_drains(state_admin(c->state), source->name))
+            set_last_remedy(health,
+                            json_sprintf("check the VLANs and the switch port of %s, or to return "
+                                         "the guest, run: %s",
+                                         guest->host, SHELL("skein restore %s", source->name)));
+    }
+}
+
+static void check_returned_guests(const struct api_context *c, json_t *health)
+{
+    size_t n;
+    _cleanup_(freep) struct silent_move *undone =
+        silent_moves_list_undone(c->state, c->step->now.wall, &n);
+    for (size_t i = 0; i < n; i++) {
+        const struct plan_move *m = undone[i].move;
+        if (view_vm(c->view, m->uuid, NULL) == NULL || view_find(c->view, m->to) == NULL)
+            continue;
+        api_add_finding(health, CHECK_GUEST_SILENT, m->vm,
+                        json_sprintf("VM %s did not answer on %s, and has been moved back; no VM "
+                                     "on its networks migrates there",
+                                     m->vm, m->to));
+        set_last_remedy(health,
+                        json_sprintf("repair the VLANs or the switch port of %s, and then run: %s",
+                                     m->to,
+                                     SHELL("skein migrate --accept-loss networks %s %s",
+                                           shell_choose_vm_name_or_uuid(m->vm, m->uuid), m->to)));
     }
 }
 
@@ -137,6 +175,7 @@ void api_check_networks(const struct api_context *c, json_t *health)
 {
     _cleanup_json_ json_t *users = NULL, *connected = NULL, *reported = json_object();
     bool is_decided = settings_get(state_settings(c->state), NETWORK_MOVABLE_KEY) != NULL;
+    check_returned_guests(c, health);
     FOR_EACH_VIEW_HOST (host, c->view) {
         if (host->capability == NULL)
             continue;

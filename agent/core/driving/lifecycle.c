@@ -1,5 +1,6 @@
 /* lifecycle.c - takes each plan from its approval to its end. */
 #include "agent/core/driving/driver.h"
+#include "agent/core/model/silent_moves.h"
 #include "agent/core/state/later_plans.h"
 
 struct driver *driver_new(struct planning *planning)
@@ -100,6 +101,8 @@ static void tend_waiting(struct driver *driver, struct step *s, const struct vie
         err_set(&why, ERR_STALE, "%s is not being drained any more", p->body->moves[0].from);
     else if (is_return_withdrawn(state, p))
         err_set(&why, ERR_STALE, "no VMs are to return to %s now", p->put->origins[0]->host);
+    else if (silent_moves_is_return_obsolete(view, p, s->now.wall))
+        err_set(&why, ERR_STALE, "the guest has answered, stopped or left");
     else if (successor != NULL)
         err_set(&why, ERR_STALE, "replaced by plan %s", successor->body->id);
     else if (proposal_check_waiting(&a, p, &why) == 0)

@@ -13,6 +13,10 @@ void guest_check_prepare(const struct exec *e, struct action *a, const struct st
 {
     if (vm->n_networks == 0 || a->move.how.between_sites)
         return;
+    /* A host on which the guest was cut off may reach it only over the local bridge. */
+    if (connectivity_is_reported_silent(view_find(e->view, a->record->to), e->view, vm->uuid,
+                                        s->now.wall))
+        return;
     const Skein__HostCapability *cap = view_find(e->view, s->conf->host)->capability;
     for (size_t i = 0; i < vm->n_networks; i++) {
         const Skein__HostNetwork *network = connectivity_find(cap, vm->networks[i]);

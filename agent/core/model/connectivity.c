@@ -2,6 +2,7 @@
 
 #include "agent/core/fleet/reports.h"
 #include "agent/core/model/reported.h"
+#include "agent/core/model/silent_moves.h"
 #include "planner/core/model/network.h"
 #include "proto/base/cause.h"
 #include "proto/base/texts.h"
@@ -47,6 +48,17 @@ const Skein__VmDetail *connectivity_silent_vm(const struct view *view,
     return vm;
 }
 
+bool connectivity_is_reported_silent(const struct view_host *source, const struct view *view,
+                                     const char *uuid, msec wall)
+{
+    const Skein__HostCapability *cap = source != NULL ? source->capability : NULL;
+    for (size_t i = 0; cap != NULL && i < cap->n_silent_guests; i++)
+        if (text_is(cap->silent_guests[i]->uuid, uuid) &&
+            connectivity_silent_vm(view, cap->silent_guests[i], wall) != NULL)
+            return true;
+    return false;
+}
+
 static void mark_networks(struct fleet_model *fleet, struct model_host *host,
                           const Skein__VmDetail *vm)
 {
@@ -61,8 +73,16 @@ static void mark_networks(struct fleet_model *fleet, struct model_host *host,
     }
 }
 
-void connectivity_put_silent_guests(struct fleet_model *fleet, const struct view *view, msec wall)
+void connectivity_put_silent_guests(struct fleet_model *fleet, const struct view *view,
+                                    const struct state *state, msec wall)
 {
+    size_t n;
+    _cleanup_(freep) struct silent_move *undone = silent_moves_list_undone(state, wall, &n);
+    for (size_t i = 0; i < n; i++) {
+        const Skein__VmDetail *vm = view_vm(view, undone[i].move->uuid, NULL);
+        if (vm != NULL && vm->name != NULL)
+            mark_networks(fleet, fleet_find_host(fleet, undone[i].move->to), vm);
+    }
     FOR_EACH_VIEW_HOST (source, view) {
         const Skein__HostCapability *cap = source->capability;
         for (size_t i = 0; cap != NULL && i < cap->n_silent_guests; i++) {

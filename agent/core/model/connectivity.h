@@ -6,6 +6,7 @@
 #include "agent/core/plan/plan.h"
 
 struct fleet_model;
+struct state;
 
 /* How long the old host probes a silent guest, which may have been deleted or have a new address.
  */
@@ -22,8 +23,13 @@ bool connectivity_differs(const Skein__HostCapability *a, const Skein__HostCapab
 const Skein__VmDetail *connectivity_silent_vm(const struct view *view,
                                               const Skein__SilentGuest *guest, msec wall);
 
-/* Marks the networks of silent guests in the hosts of the fleet. */
-void connectivity_put_silent_guests(struct fleet_model *fleet, const struct view *view, msec wall);
+/* Returns true if `source`, which may be NULL, reports this VM as such a guest. */
+bool connectivity_is_reported_silent(const struct view_host *source, const struct view *view,
+                                     const char *uuid, msec wall);
+
+/* Marks the networks of silent guests in the hosts of the fleet, also after the guests' return. */
+void connectivity_put_silent_guests(struct fleet_model *fleet, const struct view *view,
+                                    const struct state *state, msec wall);
 
 /* Fails if another guest of the plan fell silent on the destination of this migration. */
 int connectivity_check_destination(const struct plan *plan, const struct plan_move *move,

@@ -369,7 +369,7 @@ struct fleet_model *fleet_build(const struct view *view, const struct state *sta
     add_idle_times(fleet, view);
     add_terms(fleet, view, state, s);
     learn_put(state, &s->now, fleet);
-    connectivity_put_silent_guests(fleet, view, s->now.wall);
+    connectivity_put_silent_guests(fleet, view, state, s->now.wall);
     if (state != NULL) {
         add_failed_arrivals(fleet, state, s->now.wall);
         add_stop_times(fleet, state, &s->now);

@@ -3,6 +3,7 @@
 #include "agent/core/fleet/reports.h"
 #include "agent/core/needs/drains.h"
 #include "agent/core/needs/recover_priv.h"
+#include "agent/core/needs/silent_guests.h"
 #include "agent/core/needs/starts.h"
 #include "agent/core/needs/stopped_vms.h"
 #include "agent/core/needs/wake_duty.h"
@@ -85,6 +86,7 @@ void needs_tick(struct needs *needs, struct step *s, const struct view *view,
         needs_state_policies(&pass);
     needs_state_requests(&pass);
     needs_state_returns(&pass);
+    needs_state_silent_guests(&pass);
     if (pass.can_plan)
         needs_release_stopped_vms(&pass);
     needs_state_site_waves(&pass);

@@ -2,6 +2,7 @@
 
 #include "agent/core/orders/storage.h"
 #include "agent/core/permits/verify.h"
+#include "agent/core/plan/guest_return.h"
 
 /* Returns true if a user signed a request for the plan: a migration, rollback or site drain. */
 static bool is_requested(const struct plan_body *body, const struct plan_move *move)
@@ -24,7 +25,7 @@ int storage_check_settings_allow_migration(const struct step *s, const struct ad
     bool is_start_plan = work_kind_of(body) == WORK_START;
     bool starts_vm = move->how.mode == MIGRATE_OFFLINE && (is_start_plan || body->vm_power);
     bool has_tag = storage_vm_has_local_disk_tag(s->conf->settings, vm);
-    const struct storage_job job = {.class = body->class,
+    const struct storage_job job = {.class = plan_is_guest_return(body) ? "restore" : body->class,
                                     .is_urgent = body->urgent,
                                     .asks_to_copy = !is_start_plan,
                                     .policy_copies = body->policy_copies && !has_tag,

@@ -40,7 +40,8 @@ static const struct work kinds[WORK_KINDS] = {
                         .protects = true},
     [WORK_SAFETY] = {.name = "safety",
                      .class = "safety",
-                     .purpose = "Repair rule violations",
+                     .purpose =
+                         "Repair rule violations, or return a guest that has stopped answering",
                      .priority = 2,
                      .reserved_plans = 2,
                      .approval = APPROVAL_USER,

@@ -78,10 +78,11 @@ static enum fit_code check_migration(const struct fit_crossing *x, const struct 
 {
     if (there->silent_guest != NULL) {
         fit_refuse(ret, FIT_NO_UPLINK,
-                   "%s has not answered since it moved to %s, and %s also uses network %s",
+                   "%s stopped answering when it moved to %s, and %s also uses network %s",
                    there->silent_guest, x->to->name, vm_label(x->vm), there->name);
         return fit_relax(ret, FIT_NO_UPLINK, "network", QUANTITY_UNKNOWN, there->name,
-                         "repair the network on %s, or use --accept-loss networks", x->to->name);
+                         "repair the network on %s; to test it, use --accept-loss networks",
+                         x->to->name);
     }
     /* A site mapping states that the two networks correspond, however they are built. */
     if (here == NULL || (is_mapped && there->uplink != UPLINK_DOWN))

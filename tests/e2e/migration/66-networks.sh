@@ -54,7 +54,7 @@ check "the host is drained" skein drain --yes --concurrency 1 hv1 $(as operator)
 check "the first guest falls silent, and the second stays" run_next_plan \
     '([.[].state] | sort) == ["CANCELLED", "SUCCEEDED"] and all(.[]; .message | test("answer"))'
 check "the silent guest is a finding" wait_until 10 findings 1 SKEIN_GUEST_SILENT
-check "the drain does not try that host again" says 'has not answered since it moved to hv2' skein drain --dry-run hv1
+check "the drain does not try that host again" says 'stopped answering when it moved to hv2' skein drain --dry-run hv1
 lab exec hv2 tc qdisc del dev eth2 root
 check "the finding ends when the guest answers" wait_until 30 findings 0 SKEIN_GUEST_SILENT
 check "the drain continues" run_next_plan '[.[].state] == ["SUCCEEDED"]'
