@@ -39,8 +39,12 @@ static void assert_drain(const char *vm, const char *rules, int moves)
     struct err err;
     assert_ok(model_parse(text, strlen(text), &m, &err), &err);
     int source = model_find_host(m, "h0");
-    const struct planner_problem p = {
-        .model = m, .mode = PLANNER_DRAIN, .now = m->taken_at, .sources = &source, .n_sources = 1};
+    const struct planner_problem p = {.model = m,
+                                      .mode = PLANNER_DRAIN,
+                                      .now = m->taken_at,
+                                      .sources = &source,
+                                      .n_sources = 1,
+                                      .max_moves = VMS_PER_HOST};
     assert_ok(planner_run(&p, &r, &err), &err);
     assert_int_equal(r->n_actions, moves);
     /* Looking for a new host for every other VM would take more than this. */
@@ -50,6 +54,7 @@ static void assert_drain(const char *vm, const char *rules, int moves)
 static void a_drain_moves_only_vms_whose_departure_can_help(void **state _unused_)
 {
     const char *vm = VM("a", "'memory_mib':2048");
+    /* Clearing a host for the VM takes one move more than the plan may have. */
     assert_drain(vm, "{'name':'r','type':'exclusive','vms':['a']}", 0);
     assert_drain(vm,
                  "{'name':'on','type':'run-on','vms':['a'],'hosts':['h0','h9']},{'name':'apart','"
