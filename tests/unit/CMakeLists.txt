@@ -67,6 +67,7 @@ target_link_libraries(test_agent_io_hypervisor PRIVATE PkgConfig::libvirt ${CMAK
 # It stands in for a call of libvirt's.
 target_link_options(test_agent_io_hypervisor PRIVATE LINKER:--export-dynamic-symbol=virDomainGetState)
 add_dependencies(test_agent_io_hypervisor skein-libvirt)
+add_dependencies(test_agent_hostd_release skein-libvirt)
 add_dependencies(test_agent_io_hooks skein-curl)
 add_dependencies(test_agent_io_rest skein-curl)
 add_dependencies(test_agent_io_notifier skein-curl)
