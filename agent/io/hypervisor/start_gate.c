@@ -8,6 +8,7 @@
 
 #include "agent/io/base/command_run.h"
 #include "agent/io/host/boot.h"
+#include "agent/io/host/storage/file_records.h"
 #include "agent/setup/rule_order.h"
 #include "proto/base/hash.h"
 #include "proto/base/log.h"
@@ -19,6 +20,7 @@
 
 #define HOOK_DIRECTORY "/etc/libvirt/hooks/qemu.d"
 #define LOADED "loaded"
+#define BOOT "boot" /* identifies the last boot that has ended */
 #define SMALL_FILE_MAX 16384
 #define RULES_MAX (16u << 20)
 #define FIREWALL_TIMEOUT_MS 3000
@@ -140,7 +142,7 @@ static bool has_departures(const char *state_dir)
 bool start_gate_is_needed(const char *state_dir)
 {
     return has_file(state_dir, START_GATE_PROTECTED) || has_file(state_dir, START_GATE_GUARDED) ||
-           has_departures(state_dir);
+           has_departures(state_dir) || file_records_has_overlay(NULL);
 }
 
 static void delete_files(const char *state_dir, const char *prefix)
@@ -186,7 +188,7 @@ void start_gate_forget_departures(const char *state_dir)
 
 bool start_gate_is_booting(const char *state_dir)
 {
-    _cleanup_(freep) char *path = start_gate_path(state_dir, "", "boot"), *text = NULL;
+    _cleanup_(freep) char *path = start_gate_path(state_dir, "", BOOT), *text = NULL;
     return file_read(path, SMALL_FILE_MAX, &text, NULL, NULL) == 0 &&
            strtoull(text, NULL, 10) != boot_identity();
 }
@@ -202,21 +204,32 @@ static int keep_boot_guarded(const char *state_dir, struct err *err)
     return store_list(state_dir, START_GATE_WERE_GUARDED, list, err);
 }
 
+static int store_boot(const char *state_dir, struct err *err)
+{
+    _cleanup_(freep) char *text = xasprintf("%llu\n", (unsigned long long)boot_identity());
+    return store_list(state_dir, BOOT, text, err);
+}
+
+int start_gate_expect_boot(const char *state_dir, struct err *err)
+{
+    return has_file(state_dir, BOOT) ? 0 : store_boot(state_dir, err);
+}
+
 /* The agent has already read the deferred starts. */
 static int end_boot(const char *state_dir, struct err *err)
 {
-    _cleanup_(freep) char *text = xasprintf("%llu\n", (unsigned long long)boot_identity());
     delete_files(state_dir, START_GATE_DEFERRED);
     if (start_gate_is_booting(state_dir) && keep_boot_guarded(state_dir, err) < 0)
         return -(int)err->code;
-    return store_list(state_dir, "boot", text, err);
+    return store_boot(state_dir, err);
 }
 
 int start_gate_store(const char *state_dir, const char *protected, const char *boot_guarded,
                      struct err *err)
 {
-    bool had_lists = start_gate_is_needed(state_dir);
-    if (!had_lists && protected == NULL && !is_nonempty(boot_guarded))
+    /* An overlay may have gone since the hook deferred a start for it. */
+    bool had_gate = start_gate_is_needed(state_dir) || has_file(state_dir, BOOT);
+    if (!had_gate && protected == NULL && !is_nonempty(boot_guarded))
         return 0;
     if (store_list(state_dir, START_GATE_PROTECTED, protected, err) < 0 ||
         end_boot(state_dir, err) < 0)
@@ -256,6 +269,7 @@ int start_gate_override(const char *state_dir, const char *vm, const char *user,
         return err_set(err, ERR_DENIED, "only root can override the start gate");
     if (vm[0] == '\0' || strchr(vm, '/') != NULL)
         return err_set(err, ERR_INVALID, "\"%s\" is not the name or UUID of a VM", vm);
+    file_records_open(state_dir);
     if (!start_gate_is_needed(state_dir))
         return err_set(err, ERR_NOT_FOUND, "this host has no start gate, so no override is needed");
     return file_write(path, user, strlen(user), FILE_KEY_MODE, FILE_ANY_GROUP, err);

@@ -10,7 +10,10 @@
  * starts one VM after another.
  *
  * A VM that has left with its disks has a record. A tool on this host may then miss the VM and
- * create it again, so the hook refuses another VM of that name while the cluster has the first. */
+ * create it again, so the hook refuses another VM of that name while the cluster has the first.
+ *
+ * While this host has an overlay from a move (agent/io/libvirt/storage/overlay.h), the hook refuses
+ * a VM that would use its disk without it. That needs only the file records, and no agent. */
 #ifndef SKEIN_AGENT_IO_HYPERVISOR_START_GATE_H
 #define SKEIN_AGENT_IO_HYPERVISOR_START_GATE_H
 
@@ -52,11 +55,16 @@
 /* The hook's entry into the libvirt module. Adds the keys of the disks that the VM will write to.
  * Returns ERR_EXISTS if another VM on this host writes to one of them. */
 typedef int start_gate_disk_check(const char *xml, struct disk_keys *keys, struct err *err);
+/* Its other entry. Returns ERR_CONFLICT if the VM would start without the writes in an overlay. */
+typedef int start_gate_overlay_check(const char *state_dir, const char *xml, struct err *err);
 
 /* Stores the lists of an HV_GATE job, and ends the boot. Removes the hook if no list needs it. */
 int start_gate_store(const char *state_dir, const char *protected, const char *boot_guarded,
                      struct err *err);
-bool start_gate_is_needed(const char *state_dir); /* by a stored list or a record */
+/* By a stored list, a departure or an overlay. The file records must be open. */
+bool start_gate_is_needed(const char *state_dir);
+/* Lets the hook recognize the next boot, even if no list is stored before it. */
+int start_gate_expect_boot(const char *state_dir, struct err *err);
 int start_gate_record_departure(const char *state_dir, const char *name, const char *uuid,
                                 struct err *err);
 void start_gate_forget_departures(const char *state_dir);

@@ -11,6 +11,7 @@
 
 #include "agent/io/base/module.h"
 #include "agent/io/base/state_file.h"
+#include "agent/io/host/storage/file_records.h"
 #include "agent/io/hypervisor/start_gate.h"
 #include "planner/core/model/manager.h"
 #include "proto/base/hash.h"
@@ -237,15 +238,21 @@ static time_t choose_timeout_s(const struct gate_vm *vm, bool needs_grant)
     return vm->disks.n > 0 ? WRITER_TIMEOUT_S : OTHER_TIMEOUT_S;
 }
 
+/* Returns true if the agent will repeat the start, which it does for those of a boot. */
+static bool defer_start(const struct gate_vm *vm)
+{
+    char ignored[8];
+    if (!start_gate_is_booting(vm->state_dir))
+        return false;
+    put_marker(vm, START_GATE_DEFERRED);
+    ask_agent(vm->state_dir, "files\n", 1, ignored, sizeof ignored);
+    return true;
+}
+
 /* `answer` is the agent's refusal, or NULL if the agent has not answered. */
 static int refuse(const struct gate_vm *vm, bool incoming, const char *answer, const char *fallback)
 {
-    bool deferred = !incoming && start_gate_is_booting(vm->state_dir);
-    if (deferred) {
-        char ignored[8];
-        put_marker(vm, START_GATE_DEFERRED);
-        ask_agent(vm->state_dir, "files\n", 1, ignored, sizeof ignored);
-    }
+    bool deferred = !incoming && defer_start(vm);
     fprintf(stderr, "Skein's start gate refuses VM %s: %s. ", vm->name,
             answer != NULL ? answer : fallback);
     if (deferred)
@@ -294,11 +301,45 @@ static bool check_not_created_again(const struct gate_vm *vm)
     return false;
 }
 
+/* Returns false if the VM would start without the writes in an overlay. An override is meant for a
+ * second copy, so it lifts only a refusal that a broken installation causes. */
+static bool check_overlays(const struct gate_vm *vm, bool is_overridden)
+{
+    struct err err;
+    void *check = NULL;
+    file_records_open(vm->state_dir);
+    if (!file_records_has_overlay(NULL))
+        return true;
+    int rc = module_symbol(LIBVIRT_MODULE, "overlay_check_for_gate", &check, &err);
+    if (rc == 0)
+        rc = ((start_gate_overlay_check *)check)(vm->state_dir, vm->xml, &err);
+    if (rc == 0)
+        return true;
+    if (rc == -ERR_CONFLICT) {
+        fprintf(stderr,
+                "Skein's start gate refuses VM %s: %s. Skein merges it if the disk has not changed "
+                "since, and %s. Otherwise skein status says what remains\n",
+                vm->name, err.msg,
+                defer_start(vm) ? "then starts the VM" : "you can then start the VM");
+        return false;
+    }
+    if (is_overridden || !file_records_has_overlay(vm->uuid))
+        return true;
+    defer_start(vm);
+    fprintf(stderr,
+            "Skein's start gate refuses VM %s: an interrupted move has left an overlay, which "
+            "cannot be checked: %s. If the VM's definition names the overlay, run as root: %s\n",
+            vm->name, err.msg, SHELL("skein-agent --override-start-gate %s", vm->uuid));
+    return false;
+}
+
 static int prepare(struct gate_vm *vm)
 {
     char answer[ERR_MSG_MAX];
     bool incoming = is_incoming(vm);
     bool is_overridden = use_override(vm, vm->name) || use_override(vm, vm->uuid);
+    if (!incoming && !check_overlays(vm, is_overridden))
+        return 1;
     if (!is_overridden && !incoming && !check_not_created_again(vm))
         return 1;
     forget_departed_namesake(vm, incoming);

@@ -64,7 +64,8 @@ thaw() { on hv1 'kill -CONT $(</run/hostd.pid)'; }
 wait_until 20 has_copy hv2 db.raw
 freeze
 check "the overlay is as private as the disk" on hv1 "test \$(stat -c %a $OVERLAY) = 600"
-check "no other VM can write to the frozen disk" is_refused_with lock virsh_on hv1 create /run/other.xml
+check "no other VM starts on the frozen disk" is_refused_with "without its latest writes" virsh_on hv1 create /run/other.xml
+check "which QEMU locks" is_refused_with lock on hv1 "qemu-io -f raw -c quit db.raw"
 cancel & # the agent may be waiting for skein-hostd, and then answers only after the thaw
 sleep 2
 thaw
@@ -104,9 +105,19 @@ check "the VM does not move" wait_until 20 is_refused_with BLOCK_JOB skein_on hv
 wait_until 30 plan_ended "$(plan)" hv1
 wait_until 30 ask_to_start
 check "and Skein does not start it" is_refused_with "without its latest writes" approve --wait=60
+check "nor does virsh" is_refused_with "without its latest writes" virsh_on hv1 start db
+check "other VMs start" eval 'lab guest add bystander --host hv1 --memory 32 --disk none && virsh_on hv1 "destroy bystander; undefine bystander"'
+lab agent stop hv1
 on hv1 "touch -r /run/frozen db.raw"
-check "it is merged if the disk has not changed since" wait_until 30 is_back
-virsh_on hv1 start db
+virsh_on hv1 autostart db
+lab kill hv1 power
+lab start hv1 power
+check "nor does autostart, before skein-hostd runs" wait_until 60 on hv1 'compgen -G "/var/lib/skein/start-gate/deferred-*"'
+lab exec hv1 sh -c 'setsid virtlockd -p /run/virtlockd.pid </dev/null >/dev/null 2>&1 9>&- &'
+lab agent start hv1
+check "it is merged if the disk has not changed since" wait_until 120 is_back
+check "and the VM starts by itself" wait_until 120 guest_is db hv1
+virsh_on hv1 autostart --disable db
 check "with all writes" scribe_checks_all db
 
 wait_until 20 has_copy hv2 db.raw
@@ -121,6 +132,7 @@ virsh_on hv2 suspend db
 wait_until 20 eval 'skein_on hv1 vm list | has paused'
 check "a paused VM is mirrored in full" migrates db hv1
 check "its plan says why" prints "all is sent, because it is paused" skein_on hv1 plan show "$(plan)"
+check "the disk's holes do not count as sent" test "$(moved_mib transferred_mib)" -lt 112
 check "and leaves no copy" wait_until 20 on hv2 'test -z "$(ls -A)"'
 virsh_on hv1 resume db
 check "the guest has lost nothing" scribe_has_lost_nothing db

@@ -264,6 +264,16 @@ struct file_record *file_records_list(size_t *ret_n)
     return copy;
 }
 
+bool file_records_has_overlay(const char *uuid)
+{
+    bool found = false;
+    pthread_mutex_lock(&lock);
+    for (const struct file_record *r = records; r < records + n_records && !found; r++)
+        found = r->kind == FILE_KIND_OVERLAY && (uuid == NULL || strcmp(r->uuid, uuid) == 0);
+    pthread_mutex_unlock(&lock);
+    return found;
+}
+
 uint64_t file_records_generation(void)
 {
     pthread_mutex_lock(&lock);

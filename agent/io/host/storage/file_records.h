@@ -79,6 +79,8 @@ bool file_record_get(const char *path, struct file_record *ret);
 void file_record_forget(const char *path);
 /* Returns a copy of all records, which the caller frees. */
 struct file_record *file_records_list(size_t *ret_n);
+/* Returns true if the VM has an OVERLAY. With uuid NULL, any VM counts. */
+bool file_records_has_overlay(const char *uuid);
 uint64_t file_records_generation(void); /* increases with every change */
 
 /* Records a file that a migration of the VM has left on this host: init, seal and put. */

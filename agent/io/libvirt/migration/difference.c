@@ -251,14 +251,27 @@ static int stamp_frozen_disk(const struct difference *d, struct moved_disk *disk
     return 0;
 }
 
+/* The gate can take a moment, so this precedes the last checks of the VM. */
+static int create_overlay_files(const struct difference *d, struct err *err)
+{
+    for (size_t i = 0; i < d->n; i++)
+        if (overlay_create(d->move, d->disks[i].image->path, err) < 0)
+            return -(int)err->code;
+    libvirt_guard_overlays(d->copy.lv, d->move);
+    return 0;
+}
+
+static int fail_to_freeze(const struct difference *d, struct err *err)
+{
+    overlay_obstacles_note_result(d->copy.lv, d->move->uuid, true);
+    return err_wrap(err, "cannot freeze the disks of VM %s", d->move->vm);
+}
+
 static int add_overlays(struct difference *d, struct err *err)
 {
     unsigned flags = VIR_DOMAIN_SNAPSHOT_CREATE_DISK_ONLY | VIR_DOMAIN_SNAPSHOT_CREATE_NO_METADATA |
                      VIR_DOMAIN_SNAPSHOT_CREATE_ATOMIC;
     _cleanup_(freep) char *xml = format_snapshot(d);
-    for (size_t i = 0; i < d->n; i++)
-        if (overlay_create(d->move, d->disks[i].image->path, err) < 0)
-            return -(int)err->code;
     virDomainSnapshotPtr snapshot = virDomainSnapshotCreateXML(d->dom, xml, flags);
     if (snapshot == NULL)
         return libvirt_error(err, "cannot create the overlays");
@@ -276,6 +289,8 @@ int difference_send_last(struct difference *d, struct disks_originals *originals
 {
     const struct hv_move *move = d->move;
     _cleanup_(freep) char *live = NULL, *persistent = NULL;
+    if (create_overlay_files(d, err) < 0)
+        return fail_to_freeze(d, err);
     if (check_idle(d, err) < 0 || restore_elements(d, &d->live, d->live.before, &live, err) < 0 ||
         restore_elements(d, &d->persistent, d->persistent.before, &persistent, err) < 0)
         return -(int)err->code;
@@ -284,10 +299,8 @@ int difference_send_last(struct difference *d, struct disks_originals *originals
         return -(int)err->code;
     if (libvirt_is_cancelled(d->copy.lv, move->uuid))
         return err_set(err, ERR_CANCELLED, "the move of VM %s was cancelled", move->vm);
-    if (add_overlays(d, err) < 0) {
-        overlay_obstacles_note_result(d->copy.lv, move->uuid, true);
-        return err_wrap(err, "cannot freeze the disks of VM %s", move->vm);
-    }
+    if (add_overlays(d, err) < 0)
+        return fail_to_freeze(d, err);
     originals->has_disks = true;
     originals->data_bytes = begin_progress(d);
     for (size_t i = 0; i < d->n; i++) {

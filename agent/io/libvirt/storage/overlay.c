@@ -433,26 +433,51 @@ int overlay_end_move(struct libvirt *lv, const struct hv_move *move, struct err 
         if (close_record(lv, r->path, err) < 0)
             return -(int)err->code;
     }
+    if (file_records_has_overlay(NULL)) /* other moves may have delayed libvirt's reload */
+        libvirt_guard_overlays(lv, move);
     return 0;
 }
 
 /* ---- before a start ---- */
 
-static int check_start(virConnectPtr conn, const char *path, struct err *err)
+/* The disks decide, because a tool may have defined the VM again with another UUID. */
+static int check_start(const struct disk_chains *chains, struct err *err)
+{
+    size_t n;
+    _cleanup_(freep) struct file_record *records = list_records(NULL, &n);
+    for (const struct file_record *r = records; r < records + n; r++) {
+        /* A disk that was detached is not needed, and one on its overlay has all writes. */
+        if (find_user(chains, r->copy) == NULL || find_user(chains, r->path) != NULL)
+            continue;
+        if (access(r->path, F_OK) < 0 && errno == ENOENT) /* an admin has deleted it */
+            continue;
+        if (has_unmerged_writes(r))
+            return err_set(err, ERR_CONFLICT,
+                           "it would start without its latest writes, which are in the overlay %s",
+                           r->path);
+    }
+    return 0;
+}
+
+int overlay_check_for_gate(const char *state_dir, const char *xml, struct err *err)
+{
+    _cleanup_(disk_chains_done) struct disk_chains chains = {0};
+    file_records_open(state_dir);
+    return disk_chains_parse(xml, &chains, err) < 0 ? -(int)err->code : check_start(&chains, err);
+}
+
+static int check_own_start(virConnectPtr conn, const char *uuid, struct err *err)
 {
     _cleanup_(owner_done) struct owner o = {0};
-    struct file_record record;
-    if (!get_record(path, &record) || !has_unmerged_writes(&record))
-        return 0;
-    if (read_owner(conn, record.uuid, &o, err) < 0)
+    struct err why;
+    if (read_owner(conn, uuid, &o, err) < 0)
         return -(int)err->code;
-    /* A disk that was detached is not needed, and one on its overlay has all writes. */
-    if (find_user(&o.persistent, path) != NULL || find_user(&o.persistent, record.copy) == NULL)
+    if (check_start(&o.persistent, &why) == 0)
         return 0;
     return err_set_cause(err, ERR_CONFLICT, "BLOCK_JOB",
-                         "BLOCK_JOB: VM %s would start without its latest writes, which are in the "
-                         "overlay %s; see \"An overlay remains\" in the manual",
-                         record.vm, path);
+                         "BLOCK_JOB: VM %s cannot start, because %s; see \"An overlay remains\" in "
+                         "the manual",
+                         virDomainGetName(o.dom), why.msg);
 }
 
 int overlay_prepare_start(struct libvirt *lv, virConnectPtr conn, const char *uuid, struct err *err)
@@ -461,7 +486,7 @@ int overlay_prepare_start(struct libvirt *lv, virConnectPtr conn, const char *uu
     struct hv_seen seen;
     msec end = clock_mono() + START_WAIT_MS;
     _cleanup_(freep) struct file_record *records = list_records(uuid, &n);
-    if (n == 0)
+    if (!file_records_has_overlay(NULL))
         return 0;
     if (libvirt_look_on(conn, uuid, &seen, err) < 0)
         return -(int)err->code;
@@ -473,10 +498,8 @@ int overlay_prepare_start(struct libvirt *lv, virConnectPtr conn, const char *uu
             if (clock_mono() >= end)
                 return err_set(err, ERR_UNAVAILABLE, "the overlay %s is still being merged",
                                r->path);
-        if (check_start(conn, r->path, err) < 0)
-            return -(int)err->code;
     }
-    return 0;
+    return check_own_start(conn, uuid, err);
 }
 
 /* ---- at every scan ---- */

@@ -17,6 +17,7 @@
 #ifndef SKEIN_AGENT_IO_LIBVIRT_STORAGE_OVERLAY_H
 #define SKEIN_AGENT_IO_LIBVIRT_STORAGE_OVERLAY_H
 
+#include "agent/io/hypervisor/start_gate.h"
 #include "agent/io/libvirt/storage/disks.h"
 
 /* Follows the disk's path. AppArmor's helper reads only files with a known extension. */
@@ -47,6 +48,8 @@ int overlay_end_move(struct libvirt *lv, const struct hv_move *move, struct err 
  * VM if it is shut off. Refuses if the VM would start without the writes in an overlay. */
 int overlay_prepare_start(struct libvirt *lv, virConnectPtr conn, const char *uuid,
                           struct err *err);
+/* The same refusal for any other start. It opens the records, and never calls libvirt. */
+start_gate_overlay_check overlay_check_for_gate;
 
 /* Takes the next step for each overlay, and adds a finding to cap for each one that remains. */
 void overlay_scan(const struct libvirt_call *call, Skein__HostCapability *cap);

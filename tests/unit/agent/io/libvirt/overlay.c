@@ -187,6 +187,29 @@ static void start_never_bypasses_an_overlay(void **state _unused_)
     expect_start_to_be_refused();
 }
 
+static int ask_gate(const char *path, const char *format)
+{
+    _cleanup_(freep) char *xml = format_vm(path, format);
+    return overlay_check_for_gate(directory, xml, &(struct err){0});
+}
+
+static void gate_refuses_only_a_bypass(void **state _unused_)
+{
+    struct file_record record;
+    file_records_open(directory);
+    assert_false(start_gate_is_needed(directory));
+    make_overlay("raw", &record);
+    assert_true(start_gate_is_needed(directory));
+    file_records_open(NULL); /* the hook is another process */
+    assert_int_equal(ask_gate(disk, NULL), -ERR_CONFLICT);
+    assert_int_equal(ask_gate(overlay, "raw"), 0);
+    assert_int_equal(ask_gate("/another/disk", NULL), 0);
+    run("qemu-img create -q -f qcow2 -F raw -b disk " OVERLAY);
+    assert_int_equal(ask_gate(disk, NULL), 0);
+    run("rm " OVERLAY);
+    assert_int_equal(ask_gate(disk, NULL), 0);
+}
+
 static void overlay_that_was_written_after_its_merge_stays(void **state _unused_)
 {
     struct file_record record;
@@ -253,6 +276,7 @@ int main(void)
         TEST(raw_disk_is_merged_offline),
         TEST(qcow2_disk_is_merged_offline),
         TEST(start_never_bypasses_an_overlay),
+        TEST(gate_refuses_only_a_bypass),
         TEST(overlay_that_was_written_after_its_merge_stays),
         TEST(bypassed_overlay_is_restored_only_on_a_frozen_disk),
         TEST(overlay_with_only_zeros_is_not_blank),
