@@ -15,9 +15,6 @@
 
 #define WAIT_MS 1500 /* less than other jobs wait for the lock of the leftovers */
 #define POLL_MS 20
-#define CHUNK_BYTES ((size_t)128 << 10) /* fits into one message of libvirt */
-/* libvirtd queues an upload in memory if the disk is slow, so one upload has at most this much. */
-#define UPLOAD_BYTES ((off_t)256 << 20)
 
 struct job {
     struct job *next;
@@ -54,65 +51,40 @@ bool kept_disks_is_saved(const struct file_record *kept)
 
 struct source {
     int fd;
-    off_t at, size;
-    char *chunk; /* CHUNK_BYTES */
+    off_t size;
 };
 
-/* Sends the next hole or chunk of data, and adds the amount of data to *sent. */
-static int send_next(virStreamPtr stream, struct source *s, off_t *sent, struct err *err)
+/* The new file is one hole. The kernel shares the blocks if the file system can. */
+static int copy_data(const struct source *s, int to, struct err *err)
 {
-    off_t data = lseek(s->fd, s->at, SEEK_DATA);
-    if (data < 0 && errno != ENXIO)
-        return err_set(err, ERR_IO, "cannot find the holes of the file: %m");
-    if (data != s->at) {
-        off_t length = (data < 0 ? s->size : data) - s->at;
-        s->at += length;
-        return virStreamSendHole(stream, length, 0) < 0 ? libvirt_error(err, "cannot write") : 0;
+    for (off_t at = 0; (at = lseek(s->fd, at, SEEK_DATA)) >= 0;) {
+        off_t hole = lseek(s->fd, at, SEEK_HOLE), written = at;
+        if (hole < 0)
+            break;
+        ssize_t n = copy_file_range(s->fd, &at, to, &written, (size_t)(hole - at), 0);
+        if (n <= 0)
+            return err_set(err, ERR_IO, "cannot copy it: %s", strerror(n < 0 ? errno : ENODATA));
     }
-    ssize_t n = pread(s->fd, s->chunk, CHUNK_BYTES, s->at);
-    if (n <= 0)
-        return err_set(err, ERR_IO, "cannot read the file: %s", strerror(n < 0 ? errno : ENODATA));
-    int accepted = virStreamSend(stream, s->chunk, (size_t)n);
-    if (accepted <= 0)
-        return libvirt_error(err, "cannot write");
-    s->at += accepted;
-    *sent += accepted;
-    return 0;
+    return errno == ENXIO ? 0 : err_set(err, ERR_IO, "cannot find the holes of the file: %m");
 }
 
-static int upload_part(virStorageVolPtr volume, struct source *s, struct err *err)
-{
-    virStreamPtr stream = virStreamNew(virStorageVolGetConnect(volume), 0);
-    if (stream == NULL)
-        return libvirt_error(err, "cannot create a stream");
-    int rc = 0;
-    if (virStorageVolUpload(volume, stream, (unsigned long long)s->at, 0,
-                            VIR_STORAGE_VOL_UPLOAD_SPARSE_STREAM) < 0)
-        rc = libvirt_error(err, "cannot open the new volume");
-    for (off_t sent = 0; rc == 0 && s->at < s->size && sent < UPLOAD_BYTES;)
-        rc = send_next(stream, s, &sent, err);
-    if (rc < 0)
-        virStreamAbort(stream);
-    else if (virStreamFinish(stream) < 0)
-        rc = libvirt_error(err, "cannot write");
-    virStreamFree(stream);
-    return rc;
-}
-
-/* libvirt does not flush an upload, and the original is deleted next. */
-static int flush_file(const char *path, off_t size, struct err *err)
+/* The copy is flushed, because the original is deleted next. */
+static int write_file(const char *path, const struct source *s, struct err *err)
 {
     struct stat st;
-    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0 || fsync(fd) < 0 || fstat(fd, &st) < 0)
+    _cleanup_(closep) int fd = open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    if (fd < 0)
+        return err_set(err, ERR_IO, "cannot write to %s: %m", path);
+    if (copy_data(s, fd, err) < 0)
+        return -(int)err->code;
+    if (fsync(fd) < 0 || fstat(fd, &st) < 0)
         return err_set(err, ERR_IO, "cannot flush %s: %m", path);
-    return st.st_size == size ? 0 : err_set(err, ERR_IO, "%s has the wrong size", path);
+    return st.st_size == s->size ? 0 : err_set(err, ERR_IO, "%s has the wrong size", path);
 }
 
 /* The file is recorded as obsolete until it is complete, so it is deleted after a failure or a
  * crash. */
-static int fill_volume(const struct job *job, virStorageVolPtr volume, struct source *s,
-                       struct err *err)
+static int fill_volume(const struct job *job, const struct source *s, struct err *err)
 {
     struct file_record saved;
     if (file_record_init(job->path, job->kept.uuid, job->kept.vm, FILE_KIND_DISK_COPY, &saved,
@@ -121,10 +93,7 @@ static int fill_volume(const struct job *job, virStorageVolPtr volume, struct so
     saved.in_progress = false;
     saved.obsolete = true;
     saved.obsolete_since = clock_wall();
-    int rc = file_record_put(&saved, err);
-    while (rc == 0 && s->at < s->size)
-        rc = upload_part(volume, s, err);
-    if (rc < 0 || flush_file(job->path, s->size, err) < 0)
+    if (file_record_put(&saved, err) < 0 || write_file(job->path, s, err) < 0)
         return -(int)err->code;
     if (file_record_state(&job->kept, NULL) != FILE_INTACT)
         return err_set(err, ERR_IO, "the file was modified or deleted meanwhile");
@@ -142,8 +111,9 @@ static int create_volume(const struct job *job, off_t size, virStorageVolPtr *re
     _cleanup_(freep) char *name = disk_xml_escape(strrchr(job->path, '/') + 1);
     _cleanup_(freep) char *xml =
         xasprintf("<volume><name>%s</name><capacity>%lld</capacity><allocation>0</allocation>"
-                  "<target><format type='raw'/></target></volume>",
-                  name, (long long)size);
+                  "<target><format type='raw'/><permissions><mode>0600</mode><owner>%u</owner>"
+                  "</permissions></target></volume>",
+                  name, (long long)size, geteuid());
     _cleanup_pool_ virStoragePoolPtr pool = NULL;
     if (pool_open_for_creation(job->conn, job->pool, job->path, &pool, err) < 0)
         return -(int)err->code;
@@ -155,13 +125,12 @@ static int save_file(const struct job *job, struct err *err)
 {
     struct stat st;
     _cleanup_volume_ virStorageVolPtr volume = NULL;
-    _cleanup_(freep) char *chunk = xmalloc(CHUNK_BYTES);
     _cleanup_(closep) int fd = open(job->kept.path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0 || fstat(fd, &st) < 0)
         return err_set(err, ERR_IO, "cannot read the file: %m");
     if (create_volume(job, st.st_size, &volume, err) < 0)
         return -(int)err->code;
-    int rc = fill_volume(job, volume, &(struct source){fd, 0, st.st_size, chunk}, err);
+    int rc = fill_volume(job, &(struct source){fd, st.st_size}, err);
     if (rc < 0 && virStorageVolDelete(volume, 0) == 0)
         file_record_forget(job->path);
     return rc;

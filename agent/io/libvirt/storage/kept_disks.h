@@ -1,7 +1,9 @@
 /* kept_disks.h - saves a source disk under another name before a returning VM's copy replaces it.
  *
- * The agent's sandbox is read-only, and libvirt cannot rename a volume. A background thread
- * therefore copies the file into a new volume of the same pool, byte for byte and with its holes.
+ * The pool's directory may belong to another user, and libvirt cannot rename a volume. A background
+ * thread therefore copies the file into a new volume of the same pool, byte for byte and with its
+ * holes. It writes the file itself, because libvirtd can deadlock if this process dies during an
+ * upload (tls/transport/relay.h).
  * The saved file stays until an operator releases it. All functions are thread-safe. */
 #ifndef SKEIN_AGENT_IO_LIBVIRT_STORAGE_KEPT_DISKS_H
 #define SKEIN_AGENT_IO_LIBVIRT_STORAGE_KEPT_DISKS_H
