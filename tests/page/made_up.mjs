@@ -59,6 +59,7 @@ async function answersOf(n, seed) {
     '/v1/roll': { roll: { id: 'r1', state: 'stopped', over: false, message: 'hv2 has not come back', program: 'patch', person: 'olga', since: ago(1), moves: 20,
       hosts: ['done', 'working', 'waiting'].map((stage, i) => ({ host: `hv${i + 1}`, stage, failed: i === 1, moves: i < 2 ? 10 : 0, vms: i === 1 ? 0 : 15, message: '' })) } },
     '/v1/maintenance': { hosts: [] },
+    '/v1/leftovers': { leftovers: [], kept_copies: [] },
     '/v1/freezes': { freezes: [] },
     '/v1/holds': { holds: [], all: [] },
     '/v1/orders': { orders: [{ name: 'nightly', policy: 'balance', policy_digest: 'b1', moves_per_hour: 20, person: 'olga', since: ago(1), expires_at: ago(-24) }] },
@@ -177,7 +178,7 @@ await run({
     await shows(page, '.steps', 'carried out by OpenStack Nova')
     await shows(page, '.steps', 'Migration settings: zstd level 3, 4 connections.')
     await shows(page, '.steps .warning', 'Not encrypted')
-    await shows(page, '.steps .warning', 'Skein copies 4 GiB of disk data, then deletes /images/a.qcow2 on hv2. That host keeps a private copy for a later move. The destination already has about 2 GiB.')
+    await shows(page, '.steps .warning', 'Skein copies about 2 GiB of disk data, then deletes /images/a.qcow2 on hv2. That host keeps a private copy for a later move. The destination already has the other 2 GiB.')
     await shows(page, '.steps .warning', 'Skein copies 1 GiB of disk data, then deletes /images/b.raw on hv2. All is sent, because the destination has no copy.')
     await looks(page, 'running plan')
     const plan = Object.values(answers).find((one) => one.digest)
@@ -231,6 +232,25 @@ await run({
     await go(page, `#/vm/${answers['/v1/vms'].vms.at(-4).uuid}`)
     await shows(page, '#charts', /CPU contention.*Disk/)
     await looks(page, 'charts of a VM')
+    quiet(page)
+    await page.close()
+  },
+  /** Kept copies appear on the pages of their host and their VM, and a finished plan shows what they have saved. */
+  async copies() {
+    answers = await answersOf(3)
+    const vm = Object.assign(answers['/v1/vms'].vms.at(-4), { state: 'running', local_disk_mib: 3072 })
+    answers['/v1/leftovers'].kept_copies = [{ host: 'hv1', vm: vm.name, uuid: vm.uuid, disk: 'a.qcow2', path: '/images/a.kept', size_mib: 3072, since: ago(1), since_ms: 1 }]
+    answers[`/v1/vms/${vm.uuid}/why`].destinations = ['hv1', 'hv2'].map((host, i) => ({ host, rank: i + 1, possible: true, action: 'migrate' }))
+    const plan = Object.values(answers).find((one) => one.digest)
+    plan.results = [{ action: 's1-0', state: 'SUCCEEDED', ended_at: ago(0), duration_ms: 9000, downtime_ms: 40, transferred_mib: 7, saved_mib: 2048 }]
+    const page = await openConsole()
+    await go(page, '#/host/hv1')
+    await shows(page, '#copies', /a\.qcow2.*hv1.*3 GiB.*Delete/s)
+    await go(page, `#/vm/${vm.uuid}`)
+    await shows(page, 'main', /Migrate to hv1.*3 GiB.*Update.*Migrate to hv2.*none.*Prepare.*Kept copies.*a\.qcow2/s)
+    await looks(page, 'kept copies')
+    await go(page, `#/plan/${plan.id}`)
+    await shows(page, '.steps', 'sent 7 MiB; 2 GiB was already there')
     quiet(page)
     await page.close()
   },

@@ -1,5 +1,6 @@
 /** The hosts to which a VM can migrate, or on which it can start, as the leader ranks them. */
 import { isShutOff, moveCommand, startCommand } from './actions.js'
+import { copyCell } from './copies.js'
 import { h } from './dom.js'
 import { count, percent, sentence, share } from './format.js'
 import { measures } from './measures.js'
@@ -31,16 +32,19 @@ function row(view, vm, why, to, host) {
     to.possible && moveButton(view, vm, why, to)]
 }
 
-/** @param {View} view @param {Vm} vm @param {Why | Error | undefined} why */
-export function destinationsCard(view, vm, why) {
+/** @param {View} view @param {Vm} vm @param {Why | Error | undefined} why @param {import('./copies.js').KeptCopy[]} copies of this VM */
+export function destinationsCard(view, vm, why, copies) {
   const title = isShutOff(vm) ? 'Start this VM' : 'Destinations'
   if (why === undefined || why instanceof Error) return card(title, unready(why))
   const hosts = new Map(view.fleet.hosts.map((host) => [host.name, host]))
   const fit = why.destinations.filter((to) => to.possible).length
+  const titles = ['Host', 'Rank', 'CPU', 'Memory allocated', 'Temperature', 'Reason against', 'Action', ...(vm.local_disk_mib ? ['Kept copy'] : [])]
+  /** @param {Destination} to */
+  const cells = (to) => [...row(view, vm, why, to, hosts.get(to.host)), ...(vm.local_disk_mib ? [copyCell(view, vm, copies, to)] : [])]
   return card(title,
     h('p', {}, `${fit === 0 ? 'None' : fit} of ${count(why.destinations.length, 'host')} can run this VM now.`,
       fit > 0 && ' Each button creates a plan, which you review before anything happens.',
       fit > 0 && why.parameters && ' A migration copies the VM’s local disks, and its plan lists the files that are copied and deleted.'),
     h('p', { class: 'warning' }, why.warnings.map(sentence).join(' ')),
-    longTable(['Host', 'Rank', 'CPU', 'Memory allocated', 'Temperature', 'Reason against', 'Action'], why.destinations.map((to) => row(view, vm, why, to, hosts.get(to.host))), 'host'))
+    longTable(titles, why.destinations.map(cells), 'host'))
 }

@@ -1,6 +1,7 @@
 /** One host: how it is, and what runs there. */
 import { callBehind, callSeldom, vmsOf } from './api.js'
 import { chartsOf } from './charts.js'
+import { copiesCard, readCopies } from './copies.js'
 import { h } from './dom.js'
 import { count, memory, quantity } from './format.js'
 import { downCard, haOfHost, isLost, lossCards, protectionOf } from './ha.js'
@@ -49,8 +50,9 @@ export async function hostPage(view) {
   const { fleet, argument } = view
   const reported = fleet.hosts.find((one) => one.name === argument)
   if (!reported) return [h('h1', {}, argument), h('p', {}, 'The cluster has no host with this name.')]
-  const [listed, ha, tags, charts, pools, timeline] = await Promise.all([vmsOf(argument).catch((error) => (fleet.lacks ? [] : Promise.reject(error))),
-    haOfHost(argument), hostTags(argument), chartsOf(view, { kind: 'host', name: argument }), poolCard(argument), timelineCard('History', `host=${encodeURIComponent(argument)}`)])
+  const [listed, ha, tags, charts, pools, timeline, copies] = await Promise.all([vmsOf(argument).catch((error) => (fleet.lacks ? [] : Promise.reject(error))),
+    haOfHost(argument), hostTags(argument), chartsOf(view, { kind: 'host', name: argument }), poolCard(argument), timelineCard('History', `host=${encodeURIComponent(argument)}`),
+    readCopies()])
   const host = ha?.hosts.some(isLost) ? { ...reported, alive: false } : reported // the leader can know of the loss before this agent
   const vms = withRefusals(listed, fleet).sort((a, b) => (b.cpu_used_cores ?? 0) - (a.cpu_used_cores ?? 0))
   const about = [host.failure_domain, host.cpu?.model, host.cpu?.cores && count(host.cpu.cores, 'core'), host.memory?.total_mib && memory(host.memory.total_mib),
@@ -68,6 +70,7 @@ export async function hostPage(view) {
     powerCard(view, host.name),
     charts,
     h('div', {}, pools),
+    copiesCard(view, copies.filter((copy) => copy.host === host.name)),
     card(fleet.lacks ? 'VMs' : count(vms.length, 'VM'), h('p', { class: 'small' }, fleet.lacks), vms.length > 0 && vmTable(vms, ha)),
     tagCard(view, 'host', host.name, tags),
     timeline,

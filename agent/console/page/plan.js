@@ -53,15 +53,16 @@ function whyThere(action) {
 /** The bytes that a disk copy transfers, and the files that it deletes. @param {Action} action */
 function copiedFiles({ type, files, from, to, parameters: how = {} }) {
   if (!files) return how.copy_storage && 'The VM’s local disks are copied.'
-  const size = `${how.copy_storage === 'incremental' ? 'up to ' : ''}${memory(files.reduce((sum, file) => sum + file.mib, 0))}`
-  if (type === 'prepare-copy') return `Skein reads ${size} of disk data, and sends what ${to} does not have yet.`
+  const mib = files.reduce((sum, file) => sum + file.mib, 0)
+  if (type === 'prepare-copy') return `Skein reads ${memory(mib)} of disk data, and sends what ${to} does not have yet.`
   const deleted = files.filter((file) => file.deleted).map((file) => file.path)
   const unchanged = files.reduce((sum, file) => sum + (file.unchanged_mib ?? 0), 0)
+  const size = how.copy_storage === 'incremental' ? `up to ${memory(mib)}` : `${unchanged > 0 ? 'about ' : ''}${memory(mib - unchanged)}`
   const reason = files.find((file) => file.full_copy_reason)?.full_copy_reason
   return [
     `Skein copies ${size} of disk data, then deletes ${deleted.join(', ') || 'no file'} on ${from}.`,
     files.some((file) => file.deleted && 'unchanged_mib' in file) && 'That host keeps a private copy for a later move.',
-    unchanged > 0 && `The destination already has about ${memory(unchanged)}.`,
+    unchanged > 0 && `The destination already has the other ${memory(unchanged)}.`,
     reason && `All is sent, because ${reason}.`,
   ]
     .filter(Boolean)

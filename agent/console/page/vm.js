@@ -2,6 +2,7 @@
 import { isShutOff, whyPath } from './actions.js'
 import { agentTime, callBehind, vmNames, vmsOf } from './api.js'
 import { chartsOf } from './charts.js'
+import { copiesCard, readCopies } from './copies.js'
 import { destinationsCard } from './destinations.js'
 import { h } from './dom.js'
 import { memory, quantity } from './format.js'
@@ -43,17 +44,19 @@ export async function vmPage(view) {
   const settling = (inTransit || !found) && 'The destinations appear when the migration has settled.'
   const obstacle = vm.availability && !isShutOff(vm) ? `The VM cannot migrate, because ${vm.host} does not report it.` : settling
   const why = callBehind(whyPath(vm), undefined, view.redraw)
-  const [tags, ha, holds, charts] = await Promise.all([tagsOf(vm.uuid, vm.tags), haOfHost(vm.host), readHolds().catch(() => []),
-    chartsOf(view, { kind: 'vm', name: vm.uuid })])
+  const [tags, ha, holds, charts, kept] = await Promise.all([tagsOf(vm.uuid, vm.tags), haOfHost(vm.host), readHolds().catch(() => []),
+    chartsOf(view, { kind: 'vm', name: vm.uuid }), vm.local_disk_mib ? readCopies() : []])
+  const copies = kept.filter(isIt)
   const record = ha?.vms.find(isIt)
   return [
     h('h1', {}, h('bdi', {}, vm.name), ' ', badge(vm.availability ?? vm.state)),
     figures([['Cores in use', quantity(vm.cpu_used_cores, `of ${vm.vcpus ?? '?'}`)], ['Memory', memory(vm.memory_mib)], ['Owner', vm.owner ?? 'unknown']]),
     card(['Why this VM is on ', hostLink(vm.host)], reasonList(why)),
     h('div', {}, record && protectionCard(record, view)),
-    obstacle ? card('Destinations', h('p', {}, obstacle)) : destinationsCard(view, vm, why),
+    obstacle ? card('Destinations', h('p', {}, obstacle)) : destinationsCard(view, vm, why, copies),
     charts,
     h('div', {}, vm.disk_images && diskCard(vm.disk_images)),
+    copiesCard(view, copies),
     holdCard(vm, holds, view),
     tagCard(view, 'vm', vm.uuid, tags),
     timelineOf('History', timeline),

@@ -10,6 +10,6 @@ set -eu
 . "$(dirname "$0")/../lib/page.sh"
 export FOLDER=$WORK
 
-check "the console" page made_up small charts spare trouble incidents
+check "the console" page made_up small charts copies spare trouble incidents
 check "the console with large fleets and failed VMs" page made_up large table failures map
 check "the survey's page" page made_up survey
