@@ -5,6 +5,7 @@
 # usage: [STEPS="virsh first back cold changed"] difference.sh [DATA_MIB [MBIT [FORMAT]]]    (default: 4096 MiB, 200 Mbit/s, qcow2)
 #
 # first: the destination has no copy. back: 2 % of the blocks have changed. cold: the same with a cold page cache at 1 Gbit/s.
+# Both hosts share one disk, so the controls cold_source and cold_destination leave the other host's cache warm.
 # changed: all blocks differ. Skein's time lasts from the approval until the plan has ended.
 # To compare the memory for two sizes quickly, use a fast link: STEPS="first back" difference.sh 10240 10000
 # shellcheck disable=SC2046,SC2016 # `as` prints several words; the hosts' shells expand their scripts
@@ -78,21 +79,31 @@ step_back() {
     check "and writes at most 5 %" test $((wrote_mib * 20)) -le "$DATA_MIB"
 }
 
-step_cold() {
-    local began read_ms sum_ms
+read_files() { # HOST...: prints the time that these hosts need to read their files at once, with a cold cache
+    local host began
+    for host; do drop_cache "$host"; done
+    began=$(now_ms)
+    for host; do on "$host" 'if [ -e db ]; then cat db; else cat .skein-copies/*.kept; fi >/dev/null' & done
+    wait
+    echo $(($(now_ms) - began))
+}
+
+move_cold() { # NAME HOST...: with a cold cache on these hosts
+    local host read_ms both_ms sum_ms
     set_links 1000
     change_blocks
-    drop_cache $here
-    began=$(now_ms)
-    on $here "cat db >/dev/null"
-    read_ms=$(($(now_ms) - began))
+    read_ms=$(read_files $here) both_ms=$(read_files $here $there)
     sum_ms=$((read_ms + (DATA_MIB / 50 + MEMORY_MIB) * 8389 / 1000))
-    drop_cache $here && drop_cache $there
-    virsh_ms='' move "back, cold cache, 1 Gbit/s"
-    echo "one local read: $read_ms ms; with the changes and the memory: $sum_ms ms"
-    check "with a cold cache, it takes at most 1.3 times that sum" test $((took_ms * 10)) -le $((sum_ms * 13))
+    for host in "${@:2}"; do drop_cache "$host"; done
+    virsh_ms='' move "back, $1, 1 Gbit/s"
+    echo "one local read: $read_ms ms; with the changes and the memory: $sum_ms ms; one read on both hosts at once: $both_ms ms"
+    check "$1: it takes at most 1.3 times that sum" test $((took_ms * 10)) -le $((sum_ms * 13))
     set_links "$MBIT"
 }
+
+step_cold() { move_cold "cold cache" $here $there; }
+step_cold_source() { move_cold "cold cache on the source" $here; }
+step_cold_destination() { move_cold "cold cache on the destination" $there; }
 
 step_changed() {
     on $there "head -c ${DATA_MIB}M /dev/urandom | dd of=\$(echo .skein-copies/*.kept) bs=1M conv=notrunc status=none"
