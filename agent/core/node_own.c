@@ -286,6 +286,12 @@ static bool vms_changed(const struct view_host *before, const Skein__HostDetail 
     return before->n_vms != now->n_vms;
 }
 
+/* A command that has just kept or deleted a file should find that in the leader's list. */
+static bool files_changed(const Skein__HostCapability *before, const Skein__HostCapability *now)
+{
+    return before->n_kept_copies != now->n_kept_copies || before->n_leftovers != now->n_leftovers;
+}
+
 static void take_detail(struct node *node, struct step *s, const struct hv_result *result)
 {
     follow_clock(node, &result->clock);
@@ -302,6 +308,8 @@ static void take_detail(struct node *node, struct step *s, const struct hv_resul
                           detail);
         if (!first && vms_changed(before, detail))
             node->detail_at = s->now.mono; /* until then, the leader has the VM on the wrong host */
+        if (!first && files_changed(before->capability, detail->capability))
+            node->detail_at = s->now.mono;
         wake_on_lan_apply(s->conf->settings, s->conf->host, detail->capability);
         guest_check_report(node->exec, s->now.wall, detail->capability);
         complete_summary(node, s, detail->summary);

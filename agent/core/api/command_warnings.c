@@ -9,6 +9,7 @@
 #include "agent/core/orders/tags.h"
 #include "agent/core/progress/progress.h"
 #include "agent/core/state/policy_level.h"
+#include "planner/core/model/storage_rule.h"
 #include "planner/core/model/tag_values.h"
 #include "planner/core/model/way.h"
 #include "proto/canon.h"
@@ -43,6 +44,22 @@ static void check_tag(const struct preview *p, const struct tag_key *tag, const 
                  "keeps it in standby");
 }
 
+static void warn_of_vms_that_keep_copies(const struct preview *p)
+{
+    const struct settings *settings = state_settings(p->c->state);
+    struct progress_names vms = {0};
+    FOR_EACH_VIEW_HOST (host, p->c->view) {
+        for (size_t i = 0; i < host->n_vms; i++) {
+            const char *tag = tags_get_for_vm(settings, host->vms[i], STORAGE_KEEP_COPIES_KEY);
+            if (tag != NULL && storage_keep_copies_setting_is_on(tag))
+                progress_add_name(&vms, or_empty(host->vms[i]->name));
+        }
+    }
+    if (vms.n > 0)
+        api_warn(p->warnings, WARNING_NO_EFFECT,
+                 "the tag " STORAGE_KEEP_COPIES_KEY "=on still keeps the copies of %s", vms.text);
+}
+
 /* A setting's value can be a secret, so only tags are quoted. */
 static void check_settings(const struct preview *p)
 {
@@ -54,6 +71,8 @@ static void check_settings(const struct preview *p)
             api_warn(p->warnings, WARNING_NO_EFFECT,
                      "drains ignore this setting while no policy %s is active",
                      json_string_value(value));
+        if (text_is(key, STORAGE_KEEP_COPIES_KEY) && text_is(json_string_value(value), "off"))
+            warn_of_vms_that_keep_copies(p);
         struct tag_key tag;
         bool is_tag = tag_setting_parse(key, &tag);
         if (is_tag && json_is_string(value))

@@ -270,6 +270,15 @@ static json_t *progress_json(const Skein__Progress *p)
     return o;
 }
 
+/* The log records only an action's permit and its end, but its progress shows that it runs. */
+static const char *live_state_name(const struct plan_item *item, const Skein__Progress *progress)
+{
+    Skein__ActionState state = plan_item_state(item);
+    if (state == SKEIN__ACTION_STATE__ACTION_PERMITTED && progress != NULL)
+        state = SKEIN__ACTION_STATE__ACTION_RUNNING;
+    return plan_action_name(state);
+}
+
 static json_t *flight_json(const struct api_context *c, const struct plan *plan,
                            const struct plan_item *item)
 {
@@ -279,7 +288,7 @@ static json_t *flight_json(const struct api_context *c, const struct plan *plan,
     json_t *o = p != NULL ? progress_json(p) : json_object();
     json_object_update_new(o, json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "plan", plan->body->id,
                                         "action", m->id, "vm", m->vm, "from", m->from, "to", m->to,
-                                        "state", plan_action_name(plan_item_state(item))));
+                                        "state", live_state_name(item, p)));
     if (plan_move_is_power(m))
         json_object_update_new(
             o, json_pack("{s:s, s:s}", "type", plan_action_type_name(m->type), "host", m->to));
@@ -416,17 +425,21 @@ static json_t *gate_json(const struct api_context *c, const struct plan *plan)
                      "blocked_by", blocker);
 }
 
-static json_t *list_transfers(const struct api_context *c, const struct plan *plan)
+static void add_transfers(const struct api_context *c, const struct plan *plan, json_t *doc)
 {
     json_t *o = json_object();
     for (size_t i = 0; i < plan->body->n_moves; i++) {
         const char *action = plan->body->moves[i].id;
         const Skein__Progress *p =
             driver_progress_of(leader_get_driver(c->duty), plan->body->id, action);
-        if (p != NULL && plan_item_live(&plan->items[i]))
-            json_object_set_new(o, action, progress_json(p));
+        if (p == NULL || !plan_item_live(&plan->items[i]))
+            continue;
+        json_object_set_new(o, action, progress_json(p));
+        JSON_EACH (result, json_object_get(doc, "results"))
+            if (json_path_equals(result, "action", action))
+                json_put_string(result, "state", live_state_name(&plan->items[i], p));
     }
-    return o;
+    json_object_set_new(doc, "progress", o);
 }
 
 /* What has changed since the plan was made, as far as it affects the plan. */
@@ -448,7 +461,7 @@ int api_show_plan(const struct api_context *c, const struct api_request *r, json
         return -(int)err->code;
     json_t *o = plan_doc(plan);
     json_object_set_new(o, "impact", plan_impact(c, plan, json_at(o, "body")));
-    json_object_set_new(o, "progress", list_transfers(c, plan));
+    add_transfers(c, plan, o);
     json_object_set_new(o, "plan_progress", api_get_plan_progress(c, plan));
     if (!plan_state_ended(plan->state))
         json_object_set_new(o, "gate", gate_json(c, plan));

@@ -524,7 +524,7 @@ void action_done(struct action *a, struct step *s, const char *message)
                                                            : CAUSE_WAKE_COMMAND_FAILED);
     buf_adds(&b, message);
     if (a->move.how.storage != MIGRATE_STORAGE_NONE)
-        buf_addf(&b, "%sskein leftovers lists any disk files that remain on %.200s",
+        buf_addf(&b, "%sskein copies or skein leftovers lists any disk files that remain on %.200s",
                  b.len > 0 ? "; " : "", s->conf->host);
     if (a->changed[0] != '\0')
         buf_addf(&b, "%schanged by the migration: %s", b.len > 0 ? "; " : "", a->changed);

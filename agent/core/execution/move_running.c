@@ -217,6 +217,10 @@ static void migrated(struct action *a, struct step *s, const struct hv_result *r
     } else if (a->outcome.code == ERR_OK) {
         a->outcome = result->err;
     }
+    /* The next move continues with the disk data that has arrived. */
+    bool copies_disks = a->move.how.storage != MIGRATE_STORAGE_NONE;
+    if (result->err.code != ERR_OK && copies_disks && result->stats.transferred_mib > 0)
+        CODEC_SET(r, transferred_mib, result->stats.transferred_mib);
     if (result->err.code == ERR_CONFLICT && !a->move.recover) /* a person was faster: it is not our
                                                                 job that runs */
         action_job_over(a, s);

@@ -51,10 +51,10 @@ int storage_check_keeps_copies(const struct settings *settings, const Skein__VmD
 {
     if (storage_keeps_copies(settings, vm))
         return 0;
+    bool has_tag = tag_of(settings, vm, STORAGE_KEEP_COPIES_KEY) != NULL;
     return err_set(err, ERR_DENIED,
-                   "no copies are kept of VM %s, because its tag or the setting "
-                   "storage.keep_copies is off",
-                   or_empty(vm->name));
+                   "no copies are kept of VM %s, because %s " STORAGE_KEEP_COPIES_KEY " is off",
+                   or_empty(vm->name), has_tag ? "its tag" : "the setting");
 }
 
 bool storage_allows_migration_without_locks(const struct settings *settings,

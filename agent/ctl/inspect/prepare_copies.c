@@ -91,7 +91,8 @@ static void choose_destinations(struct preparation *p, const json_t *vms, const 
 
 /* ---- output ---- */
 
-static void print_plans(const struct preparation *p)
+/* Returns the number of plans. */
+static size_t print_plans(const struct preparation *p)
 {
     static const struct table_column columns[] = {
         {"VM", .path = "vm"},
@@ -107,6 +108,7 @@ static void print_plans(const struct preparation *p)
     _cleanup_json_ json_t *shown = text_sanitize_json_copy(planned);
     table_print_all(p->out, columns, ARRAY_SIZE(columns), shown, false);
     fflush(p->out);
+    return json_array_size(planned);
 }
 
 /* Returns the number of errors. */
@@ -134,7 +136,8 @@ static int run_plans(const struct preparation *p, struct self_approval *approval
     }
     if (plan_requests_submit(approval, steps, err) < 0)
         return -(int)err->code;
-    print_plans(p);
+    if (print_plans(p) == 0)
+        return 0;
     if (!approval->enabled && approval->possible)
         fputs("hint: with --yes, this command also approves its plans\n", stderr);
     else if (!approval->enabled)

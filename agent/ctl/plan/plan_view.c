@@ -52,13 +52,14 @@ static char *describe_file_transfers(const json_t *action)
         buf_addf(&spare, "; %s keeps a private copy for a later move",
                  text_or(action, "from", "?"));
     if (unchanged_mib > 0)
-        buf_addf(&spare, "; %s already has about %s", text_or(action, "to", "?"),
+        buf_addf(&spare, "; %s already has the other %s", text_or(action, "to", "?"),
                  MIB_TEXT(unchanged_mib));
     if (reason != NULL)
         buf_addf(&spare, "; all is sent, because %s", reason);
     bool is_incremental = json_path_equals(action, "parameters.copy_storage", "incremental");
+    const char *bound = unchanged_mib > 0 ? "about " : "";
     return xasprintf("copies %s%s of disk data, then deletes %s on %s%s",
-                     is_incremental ? "up to " : "", MIB_TEXT(mib),
+                     is_incremental ? "up to " : bound, MIB_TEXT(mib - unchanged_mib),
                      deleted.len > 0 ? deleted.data : "no file", text_or(action, "from", "?"),
                      or_empty(spare.data));
 }

@@ -139,6 +139,8 @@ static void print_report(const struct cli *cli, const json_t *report)
         done = text_is_move(move) ? done : "done";
     }
     table_print(t, stdout);
+    if (json_find_object_by_string(json_at(report, "moves"), "copy_storage", "all") != NULL)
+        puts("COPIED is the data after compression; NOT SENT is what a kept copy already had.");
     print_failures(report);
     print_totals(json_object_get(report, "totals"), done);
 }

@@ -161,6 +161,8 @@ static void hypervisor_done(void *arg, struct hv_result *result)
     if (!agent_roll_examined(a, result) && !agent_leftovers_result(a, result) &&
         (a->doctor == NULL || !doctor_result(a->doctor, result)))
         agent_step(a, &(struct event){.kind = EVENT_HV, .result = result});
+    if (result->kind == HV_OBSERVE)
+        agent_leftovers_observed(a, result);
     hv_result_done(result);
 }
 

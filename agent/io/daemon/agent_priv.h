@@ -80,6 +80,7 @@ struct agent {
     struct {
         uint64_t token; /* of the call that waits for the deletion; 0: none */
         struct leftover_release command;
+        unsigned observations_left; /* until the answer, once the file is deleted; otherwise 0 */
     } release;
 
     struct {
@@ -172,6 +173,8 @@ void agent_free_settings(struct agent *a);
 /* agent_leftovers.c: deletes the files that users release. True: the call or result was for it. */
 bool agent_leftovers_call(struct agent *a, uint64_t token, const Skein__ApiCall *call);
 bool agent_leftovers_result(struct agent *a, const struct hv_result *result);
+/* Call this after the core has passed an observation on to the leader. */
+void agent_leftovers_observed(struct agent *a, const struct hv_result *result);
 
 /* agent_checks.c: the problems that this host reports to the leader. */
 struct api_client;

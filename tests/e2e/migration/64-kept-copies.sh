@@ -47,6 +47,7 @@ cancel
 check "after a cancellation, what has arrived is kept" wait_until 30 has_copy hv2 db.qcow2
 check "and nothing else" wait_until 30 on hv2 'test -z "$(ls)$(virsh -q pool-list --name --transient)"'
 wait_until 30 plan_ended "$(plan)" hv1
+check "the plan shows how much that is" test "$(moved_mib transferred_mib)" -gt 0
 before=$(migration_network_mib hv2)
 check "the next move succeeds" migrates db hv2
 check "and does not send that part again" sent_at_most 54
@@ -73,6 +74,7 @@ check "the VM moves back, although it is closed" migrates db hv1
 lab exec hv1 nft delete table inet test
 check "and sends only what differs" sent_at_most 3
 check "the plan shows what that has saved" test "$(moved_mib saved_mib)" -ge 55
+check "and the report explains its figures" prints "after compression" skein_on hv1 report "$(plan)"
 check "the files are identical, also in owner, mode and ACL" has_sums hv1
 check "and have their holes" on hv1 'test "$(du -m db.raw | cut -f1)" -le 29'
 
@@ -83,6 +85,7 @@ check "the copy of a removed disk goes" wait_until 30 has_no_copy hv2 db.raw
 check "that of the other disk stays" has_copy hv2 db.qcow2
 check "an operator deletes it" skein_on hv1 copies --delete --yes --vm db $(as operator)
 check "and it is gone" has_no_copy hv2 db.qcow2
+check "also from the list" prints "no kept copies" skein_on hv1 copies --vm db
 
 plant() { on "$1" "mkdir -pm 700 .skein-copies; head -c $2M /dev/zero >.skein-copies/${uuid}_db.qcow2.kept; touch -d '${3:-now}' .skein-copies/*.kept"; }
 uuid=$(virsh_on hv1 domuuid db)
@@ -115,6 +118,8 @@ check "without leaving one" wait_until 20 on hv2 'test -z "$(ls -A)"'
 virsh_on hv1 start web
 skein_on hv1 vm tag web storage.keep_copies=on --yes $(as operator)
 wait_until 20 guests_seen 1 hv1
+check "the setting names the VMs whose tag overrides it" wait_until 20 prints "still keeps the copies of web" \
+    skein_on hv1 config set storage.keep_copies off --dry-run $(as admin)
 migrates web hv2
 wait_until 30 has_copy hv1 web.raw
 on hv1 'dd if=/dev/urandom of=$(echo .skein-copies/*_web.raw.kept) bs=1M count=7 conv=notrunc status=none'

@@ -38,6 +38,7 @@ check "that host has copies of both disks" wait_until 20 eval 'has_copy hv2 db.q
 check "which are no images" on hv2 'test -z "$(ls)"; ! qemu-img info -f qcow2 .skein-copies/*_db.qcow2.kept'
 check "the VM has stayed, without an overlay" eval 'guest_is db hv1 && has_no_overlay hv1'
 check "the history names the copy" prints "prepare-copy" skein_on hv1 history
+check "the summary counts no migration" omits "1 succeeded" skein_on hv1 summary
 check "a second run succeeds" prepares --vm db --host hv2
 check "and sends only the changes" test "$(moved_mib saved_mib)" -ge 60
 
@@ -60,4 +61,5 @@ check "and the move has used what had arrived" test "$(moved_mib saved_mib)" -ge
 check "the VM has its data" eval 'sum_of_rest hv2 db.qcow2 qcow2 | cmp - "$WORK/rest" && on hv2 "md5sum db.raw" | cmp - "$WORK/raw"'
 
 skein_on hv1 vm tag db storage.keep_copies=off --yes $(as operator)
-check "the VM's tag forbids a copy" is_refused_with storage.keep_copies skein_on hv1 copies --prepare --vm db --host hv1 $(as operator)
+check "the VM's tag forbids a copy" is_refused_with "its tag storage.keep_copies" skein_on hv1 copies --prepare --vm db --host hv1 $(as operator)
+check "without advice about a plan" omits hint: eval '! skein_on hv1 copies --prepare --vm db --host hv1 $(as operator)'

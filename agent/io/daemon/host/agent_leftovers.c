@@ -12,6 +12,7 @@
 #include "proto/base/clock.h"
 
 #define JOB (UINT64_C(1) << 61) /* no other job of this agent has this ID */
+#define OBSERVATIONS_MAX 5 /* a slow scan of the pools must not hold the answer back for long */
 
 static void record(struct agent *a, const char *event, const struct err *err)
 {
@@ -88,9 +89,36 @@ bool agent_leftovers_result(struct agent *a, const struct hv_result *result)
         return true;
     }
     record(a, "leftover.deleted", NULL);
-    http_json_answer(a->http, token, 200,
-                     json_pack("{s:s, s:s, s:b}", "host", a->config->host, "path",
-                               a->release.command.path, "deleted", true));
+    /* The answer waits until the leader's list no longer has the file. */
+    a->release.token = token;
+    a->release.observations_left = OBSERVATIONS_MAX;
     agent_step(a, &(struct event){.kind = EVENT_CHANGED});
     return true;
+}
+
+static bool lists_file(const Skein__HostDetail *detail, const char *path)
+{
+    const Skein__HostCapability *cap = detail != NULL ? detail->capability : NULL;
+    if (cap == NULL)
+        return false;
+    return FIND_POINTER_BY_TEXT(cap->kept_copies, cap->n_kept_copies, path, path) != NULL ||
+           FIND_POINTER_BY_TEXT(cap->leftovers, cap->n_leftovers, path, path) != NULL;
+}
+
+void agent_leftovers_observed(struct agent *a, const struct hv_result *result)
+{
+    const char *path = a->release.command.path;
+    if (a->release.observations_left == 0 || a->stopping)
+        return;
+    a->release.observations_left--;
+    if (a->release.observations_left > 0 && lists_file(result->detail, path)) {
+        agent_step(a, &(struct event){.kind = EVENT_CHANGED});
+        return;
+    }
+    uint64_t token = a->release.token;
+    a->release.token = 0;
+    a->release.observations_left = 0;
+    http_json_answer(
+        a->http, token, 200,
+        json_pack("{s:s, s:s, s:b}", "host", a->config->host, "path", path, "deleted", true));
 }

@@ -5,6 +5,7 @@
 #include <libvirt/libvirt-qemu.h>
 #include <unistd.h>
 
+#include "agent/core/storage/disk_check.h"
 #include "agent/io/host/storage/patch_receiver.h"
 #include "agent/io/libvirt/host/file_copy.h"
 #include "agent/io/libvirt/host/host.h"
@@ -369,6 +370,23 @@ static int check_destination_names(const struct hv_move *move, struct err *err)
     return libvirt_check_name("migration address", move->migration_address, ":", err);
 }
 
+/* QEMU counts the holes of mirrored disks as processed data, although it does not send them.
+ * Returns their size if it has processed the whole disks. */
+static uint64_t count_holes_mib(const struct subject *s, const struct hv_move *move,
+                                uint64_t processed_mib)
+{
+    uint64_t capacity_mib = 0, holes_mib = 0;
+    for (size_t i = 0; s->d.vm != NULL && i < s->d.vm->n_disks; i++) {
+        const Skein__DiskImage *disk = s->d.vm->disks[i];
+        uint64_t mib = disk->capacity_bytes >> 20;
+        if (!disk_is_copied(disk, &move->how))
+            continue;
+        capacity_mib += mib;
+        holes_mib += mib - MIN(disk_copy_mib(disk, &move->how), mib);
+    }
+    return processed_mib >= capacity_mib ? holes_mib : 0;
+}
+
 int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv_stats *ret,
                     struct err *err)
 {
@@ -392,7 +410,6 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     handover_prepare_before_migration(lv, call.dom, move, &handover);
     msec start = clock_mono();
     int rc = move->how.storage != MIGRATE_STORAGE_NONE ? subject_read(call.dom, &s, err) : 0;
-    const struct site_link_disks disks = site_link_measure_disks(&s, move);
     if (rc == 0)
         rc = site_link_begin(lv, &self, move, err);
     if (rc == 0)
@@ -410,10 +427,11 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
         ret->downtime_ms = MAX(ret->downtime_ms, (uint32_t)(start + took - self.paused_at));
     ret->elapsed_ms = (uint64_t)took;
     ret->saved_mib = file_copy_get_unchanged_mib(&self.files, originals.data_bytes);
-    if (originals.has_disks || move->how.mode == MIGRATE_OFFLINE)
+    if (!originals.has_disks)
+        ret->transferred_mib -= count_holes_mib(&s, move, self.disk_mib);
+    /* A move that ends in its early pass has no originals yet. */
+    if (originals.has_disks || move->how.mode == MIGRATE_OFFLINE || rc < 0)
         ret->transferred_mib += self.files.sent_bytes >> 20;
-    else if (self.disk_mib >= disks.capacity_mib)
-        ret->transferred_mib -= disks.holes_mib;
     return rc < 0 ? rc : resumed;
 }
 

@@ -1,6 +1,5 @@
 #include "agent/io/libvirt/migration/site_link.h"
 
-#include "agent/core/storage/disk_check.h"
 #include "agent/io/host/network/shaper.h"
 #include "agent/io/libvirt/host/host.h"
 #include "agent/io/libvirt/vm/state.h"
@@ -109,20 +108,4 @@ uint64_t site_link_libvirt_limit(const struct hv_move *move, bool is_shaped, siz
     if (is_shaped && move->bandwidth_mib_s >= site_budget_mib_s(move->how.link_mbps))
         return UNLIMITED_MIB_S;
     return MAX(move->bandwidth_mib_s / n_disks, (size_t)1);
-}
-
-struct site_link_disks site_link_measure_disks(const struct subject *s, const struct hv_move *move)
-{
-    struct site_link_disks sum = {0};
-    if (!move->how.between_sites || s->d.vm == NULL)
-        return sum;
-    for (size_t i = 0; i < s->d.vm->n_disks; i++) {
-        const Skein__DiskImage *disk = s->d.vm->disks[i];
-        uint64_t capacity = disk->capacity_bytes >> 20;
-        if (!disk_is_copied(disk, &move->how))
-            continue;
-        sum.capacity_mib += capacity;
-        sum.holes_mib += capacity - MIN(disk_copy_mib(disk, &move->how), capacity);
-    }
-    return sum;
 }

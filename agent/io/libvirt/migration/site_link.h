@@ -18,11 +18,4 @@ bool site_link_keep(struct libvirt *lv, const char *uuid);
 /* The value of libvirt's bandwidth parameter, in MiB/s. 0 is no limit. */
 uint64_t site_link_libvirt_limit(const struct hv_move *move, bool is_shaped, size_t n_disks);
 
-/* QEMU counts the holes of sparse disks as processed data, although it does not send them. */
-struct site_link_disks {
-    uint64_t capacity_mib, holes_mib;
-};
-
-struct site_link_disks site_link_measure_disks(const struct subject *s, const struct hv_move *move);
-
 #endif

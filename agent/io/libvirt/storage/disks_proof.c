@@ -235,6 +235,7 @@ int libvirt_take_proof(struct hypervisor *hv, const struct hv_move *move,
     if (judge_originals(move, proof, here.present, err) < 0)
         return -(int)err->code;
     int rc = disks_left(call.conn, move, err);
+    libvirt_note_event(lv, move->uuid, LIBVIRT_EVENT_CHANGED); /* reports the kept copies */
     if (!here.present)
         libvirt_guard_departed_name(lv, move);
     return rc;

@@ -242,6 +242,11 @@ static void test_progress_of_a_running_move(void **unused _unused_)
     progress.percent = 40;
     progress.remaining_mib = 4800;
     progress.bandwidth_milli_mib_s = 600000;
+    snprintf(path, sizeof path, "/v1/plans/%s", id);
+    call(w, "GET", path, NULL, NULL);
+    _cleanup_json_ json_t *plan = answered(w, 200);
+    assert_string_equal(text_in(json_array_get(json_object_get(plan, "results"), 0), "state"),
+                        "RUNNING");
     call(w, "GET", "/v1/status", NULL, NULL);
     progress = (Skein__Progress)SKEIN__PROGRESS__INIT;
     _cleanup_json_ json_t *o = answered(w, 200);

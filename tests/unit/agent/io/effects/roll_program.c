@@ -70,6 +70,12 @@ static void it_runs_once_a_signature(void **state _unused_)
     until(ANSWER(FAILED), "status 3: 2 (");
 }
 
+static void its_log_is_private(void **state _unused_)
+{
+    script("patch", "stat -Lc %a /proc/$$/fd/1; exit 3");
+    until(ANSWER(FAILED), "status 3: 600 (");
+}
+
 static void it_does_not_begin_when_the_core_says_not_now(void **state _unused_)
 {
     script("patch", "true");
@@ -136,6 +142,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(it_runs_once_a_signature, begin, end),
+        cmocka_unit_test_setup_teardown(its_log_is_private, begin, end),
         cmocka_unit_test_setup_teardown(it_does_not_begin_when_the_core_says_not_now, begin, end),
         cmocka_unit_test_setup_teardown(only_roots_files_run, begin, end),
         cmocka_unit_test_setup_teardown(a_question_that_fails_is_no_answer, begin, end),
