@@ -24,7 +24,7 @@ MEMORY_MIB=32
 here=hv1 there=hv2
 
 now_ms() { echo $((${EPOCHREALTIME/./} / 1000)); }
-set_links() { for host in hv1 hv2; do lab link $host "$1mbit"; done; }
+set_links() { for host in hv1 hv2; do lab link "$host" "$1mbit"; done; }
 link_mib() { on $here 'cat /proc/net/dev' | awk 'NR > 2 && $1 != "lo:" { sum += $2 + $10 } END { print int(sum / 1048576) }'; }
 daemons() { on "$1" 'for pid in $(pgrep "^(skein-hostd|libvirtd)"); do cat /proc/$pid/'"$2; done"; }
 written_mib() { daemons $there io | awk '/^wchar/ { sum += $2 } END { print int(sum / 1048576) }'; }

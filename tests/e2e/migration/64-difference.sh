@@ -110,13 +110,14 @@ check "other VMs start" eval 'lab guest add bystander --host hv1 --memory 32 --d
 lab agent stop hv1
 on hv1 "touch -r /run/frozen db.raw"
 virsh_on hv1 autostart db
+on hv1 "sed -i /^lock_manager/d /etc/libvirt/qemu.conf" # the lab boots without virtlockd
 lab kill hv1 power
 lab start hv1 power
-check "nor does autostart, before skein-hostd runs" wait_until 60 on hv1 'compgen -G "/var/lib/skein/start-gate/deferred-*"'
-lab exec hv1 sh -c 'setsid virtlockd -p /run/virtlockd.pid </dev/null >/dev/null 2>&1 9>&- &'
+check "nor does autostart, before skein-hostd runs" wait_until 60 eval 'lab logs hv1 libvirtd | has "and then starts the VM"'
+lock_on hv1
 lab agent start hv1
-check "it is merged if the disk has not changed since" wait_until 120 is_back
-check "and the VM starts by itself" wait_until 120 guest_is db hv1
+check "it is merged if the disk has not changed since" wait_until 60 is_back
+check "and the VM starts by itself" wait_until 60 guest_is db hv1
 virsh_on hv1 autostart --disable db
 check "with all writes" scribe_checks_all db
 

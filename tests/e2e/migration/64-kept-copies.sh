@@ -19,7 +19,7 @@ set -eu
 AGENT_CONFINED=1 agents_of_own 2
 for host in hv1 hv2; do
     lab exec $host mount -t tmpfs -o size=400M,mode=711 pool $IMAGES
-    lab exec $host rm -rf /var/lib/skein/pools
+    wait_until 10 lab exec $host rm -rf /var/lib/skein/pools # the agent may be adding a record
     lab exec $host sh -c 'for pool in $(virsh -q pool-list --name); do virsh -q pool-refresh "$pool"; done' >/dev/null
 done
 FILES="db.qcow2 db.raw"

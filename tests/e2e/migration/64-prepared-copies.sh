@@ -17,7 +17,7 @@ set -eu
 
 AGENT_CONFINED=1 agents_of_own 2
 lab exec hv2 mount -t tmpfs -o size=400M,mode=711 pool $IMAGES
-lab exec hv2 rm -rf /var/lib/skein/pools
+wait_until 10 lab exec hv2 rm -rf /var/lib/skein/pools # the agent may be adding a record
 lab exec hv2 sh -c 'for pool in $(virsh -q pool-list --name); do virsh -q pool-refresh "$pool"; done' >/dev/null
 add_shut_off hv1 db
 make_disk hv1 db.qcow2 qcow2 32 16
