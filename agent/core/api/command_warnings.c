@@ -71,7 +71,8 @@ static void check_settings(const struct preview *p)
             api_warn(p->warnings, WARNING_NO_EFFECT,
                      "drains ignore this setting while no policy %s is active",
                      json_string_value(value));
-        if (text_is(key, STORAGE_KEEP_COPIES_KEY) && text_is(json_string_value(value), "off"))
+        if (text_is(key, STORAGE_KEEP_COPIES_KEY) &&
+            !storage_keep_copies_setting_is_on(json_string_value(value)))
             warn_of_vms_that_keep_copies(p);
         struct tag_key tag;
         bool is_tag = tag_setting_parse(key, &tag);

@@ -118,8 +118,9 @@ check "without leaving one" wait_until 20 on hv2 'test -z "$(ls -A)"'
 virsh_on hv1 start web
 skein_on hv1 vm tag web storage.keep_copies=on --yes $(as operator)
 wait_until 20 guests_seen 1 hv1
-check "the setting names the VMs whose tag overrides it" wait_until 20 prints "still keeps the copies of web" \
-    skein_on hv1 config set storage.keep_copies off --dry-run $(as admin)
+check "the setting names the VMs whose tag overrides it" prints "still keeps the copies of web" \
+    skein_on hv1 config set storage.keep_copies off --yes $(as admin)
+skein_on hv1 config set storage.keep_copies on --yes $(as admin)
 migrates web hv2
 wait_until 30 has_copy hv1 web.raw
 on hv1 'dd if=/dev/urandom of=$(echo .skein-copies/*_web.raw.kept) bs=1M count=7 conv=notrunc status=none'
