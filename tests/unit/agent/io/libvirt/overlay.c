@@ -4,6 +4,7 @@
 
 #include <unistd.h>
 
+#include "agent/io/host/storage/files.h"
 #include "agent/io/host/storage/image.h"
 #include "agent/io/libvirt/storage/overlay.h"
 #include "agent/io/libvirt/storage/overlay_obstacles.h"
@@ -114,6 +115,24 @@ static void old_apparmor_allows_one_disk(void **state _unused_)
     assert_true(overlay_obstacles_has_apparmor_defect(apparmor, 11003000, 2));
     assert_false(overlay_obstacles_has_apparmor_defect(apparmor, 12001000, 2));
     assert_false(overlay_obstacles_has_apparmor_defect(selinux, 11003000, 2));
+}
+
+/* qemu-io answers a command only when it has opened the disk. */
+static void disk_is_frozen_only_when_qemu_cannot_write(void **state _unused_)
+{
+    run("qemu-img create -q -f qcow2 disk 4M");
+    for (int is_read_only = 0; is_read_only < 2; is_read_only++) {
+        _cleanup_(freep) char *command =
+            xasprintf("exec qemu-io %s disk >said", is_read_only ? "-r" : "");
+        run(": >said");
+        FILE *qemu = popen(command, "w"); /* NOLINT(cert-env33-c) */
+        assert_non_null(qemu);
+        fputs("length\n", qemu);
+        fflush(qemu);
+        run("timeout 300 sh -c 'until grep -q MiB said; do sleep 0.01; done'");
+        assert_int_equal(files_is_at_rest(disk), is_read_only);
+        assert_int_equal(pclose(qemu), 0);
+    }
 }
 
 /* ---- a VM that is shut off ---- */
@@ -273,6 +292,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(host_finds_its_own_obstacles),
         cmocka_unit_test(old_apparmor_allows_one_disk),
+        TEST(disk_is_frozen_only_when_qemu_cannot_write),
         TEST(raw_disk_is_merged_offline),
         TEST(qcow2_disk_is_merged_offline),
         TEST(start_never_bypasses_an_overlay),
