@@ -160,8 +160,8 @@ enum hv_forget {
     HV_FORGET_COPY,       /* the definition, after destroying the VM if it is active */
     HV_FORGET_MIGRATION,  /* destroy one half of an unfinished migration; keep the definition */
     HV_FORGET_PANIC,      /* destroy a guest that has panicked; keep the definition */
-    HV_FORGET_LATE_COPY,  /* destroy a VM that has started with this host's recent boot; keep the
-                           * definition, and suspend its autostart */
+    HV_FORGET_LATE_COPY,  /* stop a VM that has started with this host's boot; keep the
+                           * definition, and clear its autostart flag */
 };
 
 /* One move. Empty strings and 0 mean "not asked for". */
