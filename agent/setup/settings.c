@@ -5,6 +5,8 @@
 #include "agent/setup/virconf.h"
 #include "proto/base/texts.h"
 
+#define LISTEN_VARIABLE "LIBVIRTD_ARGS"
+
 /* ---- libvirt's and QEMU's ---- */
 
 /* [ "a", "b" ] and more, as it stands but for its end. */
@@ -129,7 +131,7 @@ static bool listens(const char *value, size_t len)
 
 char *settings_listen(const char *file)
 {
-    static const char name[] = "LIBVIRTD_ARGS";
+    static const char name[] = LISTEN_VARIABLE;
     const char *text = file != NULL ? file : "", *line = find_variable(text, name);
     size_t n = strlen(text);
     if (line == NULL)
@@ -175,6 +177,47 @@ char *settings_hosts(const char *file, const struct settings_name *names, size_t
         buf_addf(&text, "%s %s\n", names[i].address, names[i].name);
     }
     return buf_take(&text);
+}
+
+/* ---- after an admin's edit ---- */
+
+static bool has_listen_argument(const char *line)
+{
+    if (line == NULL)
+        return false;
+    const char *value = strchr(line, '=') + 1;
+    return listens(value, strcspn(value, "\r\n"));
+}
+
+/* libvirtd does not start with --listen once its certificate is gone. */
+static char *revert_listen(const char *edited, const char *original)
+{
+    const char *line = find_variable(edited, LISTEN_VARIABLE);
+    if (line == NULL || has_listen_argument(find_variable(original, LISTEN_VARIABLE)))
+        return xstrdup(edited);
+    const char *word = memmem(line, strcspn(line, "\r\n"), "--listen", strlen("--listen"));
+    if (word == NULL)
+        return xstrdup(edited);
+    const char *rest = word + strlen("--listen");
+    return xasprintf("%.*s%s", (int)(word - edited), edited, rest + strspn(rest, " "));
+}
+
+char *settings_revert(const char *edited, const char *original)
+{
+    static const char *const keys[] = {"ca_file", "crl_file", "migrate_tls_x509_verify"};
+    _cleanup_(virconf_done) struct virconf old = {0}, now = {0};
+    struct err ignored; /* the other kinds of files have none of the keys */
+    char *text = revert_listen(edited, or_empty(original));
+    virconf_parse(or_empty(original), &old, &ignored);
+    virconf_parse(edited, &now, &ignored);
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+        const struct virconf_entry *e = virconf_find(&old, keys[i]);
+        if (e == NULL || virconf_find(&now, keys[i]) == NULL)
+            continue;
+        _cleanup_(freep) char *before = text, *value = strndup(original + e->from, e->to - e->from);
+        text = virconf_set(before, keys[i], value);
+    }
+    return text;
 }
 
 /* ---- the agent's ---- */

@@ -40,6 +40,11 @@ struct settings_name {
 
 char *settings_hosts(const char *file, const struct settings_name *names, size_t n);
 
+/* Undoes the setup in one of these files that an admin has edited since. Reverts only the settings
+ * that depend on the cluster's certificates, because the others may be the admin's by now.
+ * `original` is the file before the setup. */
+char *settings_revert(const char *edited, const char *original);
+
 /* agent.conf of a host that has none. */
 struct settings_agent {
     const char *cluster, *host, *address; /* address: of the host, without a port */

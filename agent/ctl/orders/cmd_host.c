@@ -317,9 +317,8 @@ CLI_COMMAND(
     "Put drained hosts into maintenance mode. They accept no VMs, and no warning is raised if\n"
     "they become unreachable. When the command has succeeded, you can power the hosts off.\n"
     "It is refused if VMs run on a host, if a host does not respond and is not known to be off,\n"
-    "if a host serves storage or runs guests outside libvirt, if KubeVirt can still start VMs on "
-    "a\n"
-    "host, or if the quorum needs a host. Requires the operator or admin role.\n\n",
+    "if a host serves storage or runs guests outside libvirt, if KubeVirt can still start VMs\n"
+    "on a host, or if the quorum needs a host. Requires the operator or admin role.\n\n",
     SIGNING_OPTIONS(a.sign),
     OPTION("--force", a.force, "continue in these cases; running VMs are migrated as in a drain"),
     OPTION("--dry-run", a.dry_run, "show the command and the leader's preview, without signing it"),

@@ -235,7 +235,9 @@ int host_undo(enum host_consent consent, struct err *err)
     if ((rc = undo_open(HOST_UNDO, &undo, err)) < 0)
         return rc;
     JSON_EACH_MEMBER (path, note, json_object_get(undo.doc, "files")) {
-        if (json_object_get(note, "copy") != NULL || file_exists(path))
+        if (undo_keeps_edits(path, note))
+            printf("%s: keep your edits, and revert only the TLS settings\n", path);
+        else if (json_object_get(note, "copy") != NULL || file_exists(path))
             printf("%s: %s\n", path, json_object_get(note, "mode") != NULL ? "restore" : "remove");
     }
     open_ports_show(json_object_get(undo.doc, "ports"), "close");
@@ -260,7 +262,7 @@ int host_undo(enum host_consent consent, struct err *err)
         return rc;
     if (file_exists(aside))
         printf("moved the agent's state%s to %s\n",
-               kept > 0 ? " and the files that were edited after the setup" : "", aside);
+               kept > 0 ? " and copies of the edited files" : "", aside);
     return 0;
 }
 

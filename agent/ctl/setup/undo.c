@@ -7,7 +7,9 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/run.h"
+#include "agent/setup/settings.h"
 #include "proto/base/hash.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
@@ -145,6 +147,21 @@ static bool digest_of(const char *path, char ret[HASH_HEX_SIZE])
     return true;
 }
 
+/* Settings alone: certificates are renewed all the time. */
+static bool was_edited(const char *path, const json_t *note)
+{
+    const char *written = json_string_value(json_object_get(note, "written"));
+    char digest[HASH_HEX_SIZE];
+    if (written == NULL || strstr(path, "/pki/") != NULL || !digest_of(path, digest))
+        return false;
+    return json_is_true(json_object_get(note, "edited")) || strcmp(written, digest) != 0;
+}
+
+bool undo_keeps_edits(const char *path, const json_t *note)
+{
+    return strstr(path, "/skein/") == NULL && was_edited(path, note);
+}
+
 bool undo_is_unfinished(const struct undo *u)
 {
     return json_is_true(json_object_get(u->doc, "unfinished"));
@@ -152,6 +169,10 @@ bool undo_is_unfinished(const struct undo *u)
 
 int undo_begin(struct undo *u, struct err *err)
 {
+    /* The digests that undo_settle() takes next would hide these edits. */
+    JSON_EACH_MEMBER (path, note, files_of(u))
+        if (!undo_is_unfinished(u) && was_edited(path, note))
+            json_put_flag(note, "edited", true);
     json_object_set_new(u->doc, "unfinished", json_true());
     return save(u, err);
 }
@@ -167,15 +188,6 @@ int undo_settle(struct undo *u, struct err *err)
 }
 
 /* ---- putting it back ---- */
-
-/* Settings alone: certificates are renewed all the time. */
-static bool was_edited(const char *path, const json_t *note)
-{
-    const char *written = json_string_value(json_object_get(note, "written"));
-    char digest[HASH_HEX_SIZE];
-    return written != NULL && strstr(path, "/pki/") == NULL && digest_of(path, digest) &&
-           strcmp(written, digest) != 0;
-}
 
 static int remove_whole(const char *path, struct err *err)
 {
@@ -223,6 +235,25 @@ static int put_back(const struct undo *u, const char *path, const json_t *note, 
                : 0;
 }
 
+static int revert_settings(const struct undo *u, const char *path, const json_t *note,
+                           struct err *err)
+{
+    const char *copy = json_string_value(json_object_get(note, "copy"));
+    _cleanup_(freep) char *edited = NULL, *original = NULL;
+    _cleanup_(freep) char *from = xasprintf("%s/%s", u->folder, or_empty(copy));
+    struct stat st;
+    if (file_read(path, FILE_MAX, &edited, NULL, err) < 0)
+        return -(int)err->code;
+    if (copy != NULL && file_read(from, FILE_MAX, &original, NULL, err) < 0)
+        return -(int)err->code;
+    _cleanup_(freep) char *text = settings_revert(edited, original);
+    if (strcmp(text, edited) == 0)
+        return 0;
+    if (stat(path, &st) < 0)
+        return err_set(err, ERR_IO, "%s: %m", path);
+    return file_write(path, text, strlen(text), st.st_mode & 07777, st.st_gid, err);
+}
+
 int undo_files(const struct undo *u, const char *aside, unsigned *ret_kept, struct err *err)
 {
     int rc = 0;
@@ -232,7 +263,9 @@ int undo_files(const struct undo *u, const char *aside, unsigned *ret_kept, stru
             rc = copy_file(path, aside, strrchr(path, '/') + 1, err);
             *ret_kept += rc == 0;
         }
-        if (rc == 0)
+        if (rc == 0 && undo_keeps_edits(path, note))
+            rc = revert_settings(u, path, note, err);
+        else if (rc == 0)
             rc = json_object_get(note, "mode") == NULL ? remove_new(u, path, err)
                                                        : put_back(u, path, note, err);
     }

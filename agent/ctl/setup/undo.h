@@ -32,8 +32,10 @@ int undo_begin(struct undo *u, struct err *err);
 /* After all was changed: what is there now, so that later changes by other hands are known. */
 int undo_settle(struct undo *u, struct err *err);
 
-/* Every file as it was. Those that others changed since are kept in the folder aside; *ret_kept is
- * how many. */
+/* Returns true for another program's file that an admin has edited since the setup. */
+bool undo_keeps_edits(const char *path, const json_t *note);
+/* Every file as it was, except that those keep their edits (settings_revert()). All files that
+ * others changed since are copied to the folder aside; *ret_kept is how many. */
 int undo_files(const struct undo *u, const char *aside, unsigned *ret_kept, struct err *err);
 /* Nothing is left to be undone. */
 int undo_forget(const struct undo *u, struct err *err);

@@ -179,7 +179,9 @@ check "whose second run changes nothing" eval 'play >"$WORK/play"; lacks "change
 check "a purge reverts the setup, also without a library of the program" on hv2 sh -ec 'dpkg --remove skein-agent skein
     dpkg --remove --force-depends libyaml-0-2; dpkg --purge skein-agent skein; [ ! -e /var/lib/skein ]'
 check "hv3 has no program left" on hv3 env SKEIN_FORCE_REMOVAL=1 dpkg --remove skein-agent skein
+on hv4 sh -c 'echo "vnc_password = \"later\"" >>/etc/libvirt/qemu.conf'
 check "all are undone" desk 'skein setup --undo --yes hv1 hv2 hv3 hv4'
+check "a later edit stays" on hv4 grep -q '^vnc_password' /etc/libvirt/qemu.conf
 check "a purge after that changes nothing else" bare hv3
 check "a second undo has nothing to do" eval 'desk "skein setup --undo --yes hv2 hv3" >"$WORK/undo"; lacks undone "$WORK/undo"'
 check "every file is as before" together "$HOSTS" unchanged

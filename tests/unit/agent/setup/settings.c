@@ -125,6 +125,25 @@ static void the_agents_file_has_its_addresses(void **state _unused_)
     assert_non_null(strstr(text, "qemu_crl = \"/etc/pki/libvirt-migrate/ca-crl.pem\"; };\n"));
 }
 
+static void assert_reverted(const char *edited, const char *original, const char *expected)
+{
+    _cleanup_(freep) char *text = settings_revert(edited, original);
+    assert_string_equal(text, expected);
+}
+
+static void an_undo_keeps_later_edits(void **state _unused_)
+{
+    assert_reverted("lock_manager = \"lockd\"\nvnc_password = \"x\"\n", "",
+                    "lock_manager = \"lockd\"\nvnc_password = \"x\"\n");
+    assert_reverted("crl_file = \"/skein\"\nmax_clients = 9\n", "crl_file = '/own'\n",
+                    "crl_file = '/own'\nmax_clients = 9\n");
+    assert_reverted("max_clients = 9\n", "crl_file = '/own'\n", "max_clients = 9\n");
+    assert_reverted("LIBVIRTD_ARGS=\"--listen -v\"\nA=1\n", NULL, "LIBVIRTD_ARGS=\"-v\"\nA=1\n");
+    assert_reverted("LIBVIRTD_ARGS=--listen\nA=1\n", "LIBVIRTD_ARGS=-l\n",
+                    "LIBVIRTD_ARGS=--listen\nA=1\n");
+    assert_reverted("192.0.2.2 hv2\n192.0.2.9 nas\n", "", "192.0.2.2 hv2\n192.0.2.9 nas\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -134,6 +153,7 @@ int main(void)
         cmocka_unit_test(an_own_listener_listens),
         cmocka_unit_test(unknown_names_get_their_line),
         cmocka_unit_test(the_agents_file_has_its_addresses),
+        cmocka_unit_test(an_undo_keeps_later_edits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
