@@ -18,6 +18,7 @@ definition() { # NAME DEVICES
 create() { definition "$1" "" | virsh_on hv1 create --paused /dev/stdin; }
 has_disk() { skein_on hv1 vm list -o json | jq -e --arg vm "$1" 'any(.vms[]; .name == $vm and .local_disk_mib > 0)'; }
 is_guarded() { lab exec hv1 test -e "/var/lib/skein/start-gate/departed-$1" -a -e /var/lib/skein/start-gate/loaded; }
+written_at() { lab exec "$1" date -r "$2" +%s%N; }
 moves_away() {
     local disk=/var/lib/libvirt/images/$1.raw
     lab exec hv1 truncate -s 2M "$disk"
@@ -30,6 +31,8 @@ moves_away() {
 }
 
 check "a VM moves with its disk" moves_away web
+loaded_before_arrival() { test "$(written_at hv1 /var/lib/skein/start-gate/loaded)" -le "$(written_at hv2 /etc/libvirt/qemu/web.xml)"; }
+check "libvirt has loaded the gate before the VM left" loaded_before_arrival
 check "a second VM of its name is refused" is_refused_with "is now on hv2" create web
 check "other VMs start" create other
 check "the first VM is deleted" virsh_on hv2 undefine web

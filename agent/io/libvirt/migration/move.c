@@ -301,6 +301,9 @@ static int prepare_disk_copy(struct libvirt *lv, virDomainPtr dom, struct subjec
         return -(int)err->code;
     if (move->recover) /* the first attempt has recorded and sent everything */
         return 0;
+    /* libvirt reads all definitions again to load the gate. The other disk copies of a drain wait
+     * here meanwhile, so the reload precedes all of their overlays and switchovers. */
+    libvirt_guard_overlays(lv, move);
     if (disks_leaving(s, move, err) < 0 || disks_send(lv, dom, s, move, ret_originals, err) < 0)
         return -(int)err->code;
     return ret_mirrored->n > 0 ? difference_begin(lv, dom, s, move, ret_difference, err) : 0;

@@ -256,26 +256,14 @@ static bool can_have_gate(struct libvirt *lv)
     return libvirt_is_local(lv) && strstr(lv->uri, "/system") != NULL && lv->state_dir != NULL;
 }
 
-static bool has_other_moves(struct libvirt *lv, const char *uuid)
-{
-    bool found = false;
-    pthread_mutex_lock(&lv->lock);
-    for (const struct libvirt_move *m = lv->moves; m != NULL; m = m->next)
-        found = found || strcmp(m->uuid, uuid) != 0;
-    pthread_mutex_unlock(&lv->lock);
-    return found;
-}
-
-static int install_gate_for_move(struct libvirt *lv, const struct hv_move *move, struct err *err)
+static int install_gate_for_move(struct libvirt *lv, struct err *err)
 {
     _cleanup_(freep) char *protected = start_gate_path(lv->state_dir, "", START_GATE_PROTECTED);
     if (file_exists(protected) || start_gate_is_loaded(lv->state_dir))
         return 0;
-    /* A reload reads all definitions again, so it waits for the last migration of a drain. */
-    bool reloads = !has_other_moves(lv, move->uuid);
-    if (reloads && gate_probe_check_not_denied(err) == 0) /* a known denial is not probed again */
+    if (gate_probe_check_not_denied(err) == 0) /* a known denial is not probed again */
         gate_probe_forget(lv);
-    int rc = install_optional_gate(lv, reloads, err);
+    int rc = install_optional_gate(lv, true, err);
     /* Only the second failure of a probe removes a gate that libvirt cannot run. */
     return rc == -ERR_UNAVAILABLE ? install_optional_gate(lv, false, err) : rc;
 }
@@ -286,9 +274,8 @@ void libvirt_guard_overlays(struct libvirt *lv, const struct hv_move *move)
     if (!can_have_gate(lv))
         return;
     pthread_mutex_lock(&gate_lock);
-    if (start_gate_expect_boot(lv->state_dir, &err) < 0 ||
-        install_gate_for_move(lv, move, &err) < 0)
-        log_warn("the start gate cannot refuse a start without an overlay: %s", err.msg);
+    if (start_gate_expect_boot(lv->state_dir, &err) < 0 || install_gate_for_move(lv, &err) < 0)
+        log_warn("the start gate cannot guard the disks of VM %s: %s", move->vm, err.msg);
     pthread_mutex_unlock(&gate_lock);
 }
 
@@ -299,7 +286,7 @@ void libvirt_guard_departed_name(struct libvirt *lv, const struct hv_move *move)
         return;
     pthread_mutex_lock(&gate_lock);
     if (start_gate_record_departure(lv->state_dir, move->vm, move->uuid, &err) < 0 ||
-        install_gate_for_move(lv, move, &err) < 0)
+        install_gate_for_move(lv, &err) < 0)
         log_warn("the start gate cannot refuse a second VM %s on this host: %s", move->vm, err.msg);
     pthread_mutex_unlock(&gate_lock);
 }
