@@ -181,6 +181,17 @@ int start_gate_record_departure(const char *state_dir, const char *name, const c
     return store_list(state_dir, file, uuid, err);
 }
 
+void start_gate_note_return(const char *state_dir, const char *name, const char *uuid)
+{
+    struct err err;
+    _cleanup_(freep) char *path = start_gate_path(state_dir, START_GATE_DEPARTED, name);
+    _cleanup_(freep) char *record = NULL, *text = xasprintf("%s" START_GATE_RETURNING, uuid);
+    if (file_read(path, SMALL_FILE_MAX, &record, NULL, NULL) < 0 || strcmp(record, uuid) != 0)
+        return;
+    if (file_write(path, text, strlen(text), FILE_KEY_MODE, FILE_ANY_GROUP, &err) < 0)
+        log_warn("the start gate may refuse VM %s after its return: %s", name, err.msg);
+}
+
 void start_gate_forget_departures(const char *state_dir)
 {
     delete_files(state_dir, START_GATE_DEPARTED);

@@ -10,7 +10,8 @@
  * starts one VM after another.
  *
  * A VM that has left with its disks has a record. A tool on this host may then miss the VM and
- * create it again, so the hook refuses another VM of that name while the cluster has the first.
+ * create it again, so the hook refuses another VM of that name while the cluster has the first. It
+ * refuses the same UUID while the inventory has the VM on another host that is reachable.
  *
  * While this host has an overlay from a move (agent/io/libvirt/storage/overlay.h), the hook refuses
  * a VM that would use its disk without it. That needs only the file records, and no agent. */
@@ -40,6 +41,7 @@
 #define START_GATE_DEFERRED "deferred-"
 /* The prefix of a record. The VM's name follows, and the file holds the VM's UUID. */
 #define START_GATE_DEPARTED "departed-"
+#define START_GATE_RETURNING " returning" /* follows the UUID; see start_gate_note_return() */
 /* The hook refuses this VM, and creates the file START_GATE_PROBED if it can reach the agent
  * (agent/io/libvirt/vm/gate_probe.h). */
 #define START_GATE_PROBE_NAME "skein-start-gate-probe"
@@ -51,6 +53,10 @@
 #define START_GATE_YES "yes"
 /* The line "gone - UUID NAME" asks whether the cluster no longer has this VM under that name. */
 #define START_GATE_ASK_GONE "gone"
+/* The line "free WHAT UUID" asks whether no other host is known to have this VM. WHAT is "defined",
+ * or START_GATE_ONLY_RUNNING if a VM that is shut off there does not count. */
+#define START_GATE_ASK_FREE "free"
+#define START_GATE_ONLY_RUNNING "running"
 
 /* The hook's entry into the libvirt module. Adds the keys of the disks that the VM will write to.
  * Returns ERR_EXISTS if another VM on this host writes to one of them. */
@@ -67,6 +73,9 @@ bool start_gate_is_needed(const char *state_dir);
 int start_gate_expect_boot(const char *state_dir, struct err *err);
 int start_gate_record_departure(const char *state_dir, const char *name, const char *uuid,
                                 struct err *err);
+/* A migration or Skein itself is bringing a departed VM back. That can leave a definition on the
+ * other host, so from now on only a copy that runs there keeps the VM from starting here. */
+void start_gate_note_return(const char *state_dir, const char *name, const char *uuid);
 void start_gate_forget_departures(const char *state_dir);
 bool start_gate_is_loaded(const char *state_dir); /* libvirt was reloaded for the installed hook */
 /* Unless `at_once` is set, libvirt may use the hook only after its next start. */

@@ -16,6 +16,7 @@
 #include "planner/core/model/manager.h"
 #include "proto/base/hash.h"
 #include "proto/base/shell.h"
+#include "proto/base/texts.h"
 #include "proto/base/units.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
@@ -77,6 +78,12 @@ static void put_marker(const struct gate_vm *vm, const char *prefix)
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     if (fd >= 0)
         close(fd);
+}
+
+static void note_migration(const struct gate_vm *vm)
+{
+    put_marker(vm, "incoming-");
+    start_gate_note_return(vm->state_dir, vm->name, vm->uuid);
 }
 
 /* "prepare" looks the same for a start and for an incoming migration, which only "migrate"
@@ -276,22 +283,27 @@ static void forget_departed_namesake(const struct gate_vm *vm, bool incoming)
         unlink(path);
 }
 
-/* Returns false if the VM has the name of another VM that has left, and that may still exist. */
-static bool check_not_created_again(const struct gate_vm *vm)
+/* Like ask_agent(), but repeats the question for some seconds while the agent refuses. */
+static bool ask_until_yes(const struct gate_vm *vm, const char *line, char *ret, size_t size)
+{
+    for (unsigned i = 0; i < DELETION_TRIES; i++) {
+        sleep(i > 0);
+        if (!ask_agent(vm->state_dir, line, OTHER_TIMEOUT_S, ret, size))
+            return false;
+        if (strcmp(ret, START_GATE_YES) == 0)
+            break;
+    }
+    return true;
+}
+
+/* Returns false if the departed VM of this name, which has another UUID, may still exist. */
+static bool check_namesake_is_gone(const struct gate_vm *vm, const char *uuid)
 {
     char answer[ERR_MSG_MAX];
-    _cleanup_(freep) char *path = start_gate_path(vm->state_dir, START_GATE_DEPARTED, vm->name);
-    _cleanup_(freep) char *uuid = NULL;
-    if (file_read(path, UUID_SIZE, &uuid, NULL, NULL) < 0 || strcmp(uuid, vm->uuid) == 0)
+    _cleanup_(freep) char *line = xasprintf(START_GATE_ASK_GONE " - %.36s %s\n", uuid, vm->name);
+    bool answered = ask_until_yes(vm, line, answer, sizeof answer);
+    if (answered && strcmp(answer, START_GATE_YES) == 0)
         return true;
-    _cleanup_(freep) char *line = xasprintf(START_GATE_ASK_GONE " - %s %s\n", uuid, vm->name);
-    bool answered = true;
-    for (unsigned i = 0; i < DELETION_TRIES && answered; i++) {
-        sleep(i > 0);
-        answered = ask_agent(vm->state_dir, line, OTHER_TIMEOUT_S, answer, sizeof answer);
-        if (answered && strcmp(answer, START_GATE_YES) == 0)
-            return true;
-    }
     fprintf(stderr,
             "Skein's start gate refuses VM %s: another VM of that name has moved from this host "
             "with its disks, and %s. A tool may have created the VM again. If you want both VMs, "
@@ -299,6 +311,36 @@ static bool check_not_created_again(const struct gate_vm *vm)
             vm->name, answered ? answer : "skein-agent is not responding on this host",
             SHELL("skein-agent --override-start-gate %s", vm->uuid));
     return false;
+}
+
+/* Returns false if another host has this departed VM. Without an answer the VM starts, because a
+ * restore after a failure must not depend on the agent or on a quorum. */
+static bool check_not_elsewhere(const struct gate_vm *vm, bool is_returning)
+{
+    char answer[ERR_MSG_MAX];
+    _cleanup_(freep) char *line =
+        xasprintf(START_GATE_ASK_FREE " %s %s\n",
+                  is_returning ? START_GATE_ONLY_RUNNING : "defined", vm->uuid);
+    if (!ask_until_yes(vm, line, answer, sizeof answer) || strcmp(answer, START_GATE_YES) == 0)
+        return true;
+    fprintf(stderr,
+            "Skein's start gate refuses VM %s: it has moved from this host with its disks, and %s. "
+            "A tool may have created the VM again. If you want this copy instead, shut down and "
+            "undefine the other one, or run as root: %s\n",
+            vm->name, answer, SHELL("skein-agent --override-start-gate %s", vm->uuid));
+    return false;
+}
+
+/* Returns false if the VM has the name of a VM that has left, and would be a second one. */
+static bool check_not_created_again(const struct gate_vm *vm)
+{
+    _cleanup_(freep) char *path = start_gate_path(vm->state_dir, START_GATE_DEPARTED, vm->name);
+    _cleanup_(freep) char *record = NULL;
+    if (file_read(path, UUID_SIZE + strlen(START_GATE_RETURNING), &record, NULL, NULL) < 0)
+        return true;
+    if (!starts_with(record, vm->uuid))
+        return check_namesake_is_gone(vm, record);
+    return check_not_elsewhere(vm, strstr(record, START_GATE_RETURNING) != NULL);
 }
 
 /* Returns false if the VM would start without the writes in an overlay. An override is meant for a
@@ -401,7 +443,7 @@ void start_gate_main_if_asked(int argc, char **argv)
     else if (strcmp(argv[4], "prepare") == 0)
         status = prepare(&vm);
     else
-        put_marker(&vm, "incoming-");
+        note_migration(&vm);
     free(vm.xml);
     disk_keys_done(&vm.disks);
     exit(status);

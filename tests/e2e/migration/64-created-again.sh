@@ -35,12 +35,28 @@ loaded_before_arrival() { test "$(written_at hv1 /var/lib/skein/start-gate/loade
 check "libvirt has loaded the gate before the VM left" loaded_before_arrival
 check "a second VM of its name is refused" is_refused_with "is now on hv2" create web
 check "other VMs start" create other
+
+# Prints a definition with the UUID of the VM on hv2.
+twin() { definition "$1" "" | sed "s|</name>|&<uuid>$(virsh_on hv2 domuuid "$1" | head -n 1)</uuid>|"; }
+is_recorded() { skein_on hv1 ha status -o json | jq -e --arg is "$*" 'any(.vms[]; "\(.name) \(.availability) \(.host)" == $is)'; }
+wait_until 30 is_recorded web stopped hv2
+twin web | virsh_on hv1 define /dev/stdin >/dev/null
+check "a VM with the same UUID is refused too" is_refused_with "is now on hv2" virsh_on hv1 start --paused web
+virsh_on hv1 undefine web >/dev/null
 check "the first VM is deleted" virsh_on hv2 undefine web
 check "its name is free again" wait_until 30 create web
 
+check "a VM moves that will return" moves_away mail
+twin mail | virsh_on hv2 define /dev/stdin >/dev/null # without its disk
+check "a user migrates it back, and leaves its definition" virsh_on hv2 migrate --p2p --offline --persistent mail qemu+tls://hv1/system
+check "it starts" virsh_on hv1 start --paused mail
+
 check "another VM moves" moves_away db
+check "and one that will be restored" moves_away wiki
 lab agent stop hv1
-check "without an agent, its name is refused" is_refused_with --override-start-gate create db
+restore() { twin "$1" | virsh_on hv1 create --paused /dev/stdin; }
+check "a restore with the same UUID needs no agent" restore wiki
+check "without an agent, a new VM is refused" is_refused_with --override-start-gate create db
 check "root overrides the gate" lab exec hv1 skein-agent --override-start-gate db
 check "the second VM starts" create db
 virsh_on hv1 destroy db >/dev/null

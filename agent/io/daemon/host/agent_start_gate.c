@@ -21,8 +21,9 @@ struct gate_caller {
     uint64_t token; /* 0: the line is incomplete */
     char line[96 + DISK_KEYS_MAX * DISK_KEY_TEXT_LEN];
     size_t len;
-    char departed[UUID_SIZE]; /* the VM of a question START_GATE_ASK_GONE, or "" */
-    const char *name;         /* that VM's name, in `line` */
+    char departed[UUID_SIZE]; /* the VM of START_GATE_ASK_GONE or START_GATE_ASK_FREE, or "" */
+    const char *name;         /* of START_GATE_ASK_GONE: that VM's name, in `line` */
+    bool only_running;        /* of START_GATE_ASK_FREE */
 };
 
 struct gate_socket {
@@ -87,6 +88,11 @@ static void line_received(struct gate_caller *c)
         call.method = (char *)"GET";
         call.path = (char *)"/v1/vms";
         call.query = (char *)"fields=uuid,name,host";
+    } else if (strcmp(kind, START_GATE_ASK_FREE) == 0) {
+        c->only_running = strcmp(listed, START_GATE_ONLY_RUNNING) == 0;
+        memcpy(c->departed, uuid, sizeof c->departed);
+        call.method = (char *)"GET";
+        call.path = (char *)"/v1/ha";
     } else {
         call.method = kind;
         call.query = listed;
@@ -178,6 +184,44 @@ static char *describe_departed_vm(const struct gate_caller *c, const json_t *ans
     return NULL;
 }
 
+static bool is_reachable(const json_t *inventory, const char *name)
+{
+    JSON_EACH (host, json_object_get(inventory, "hosts"))
+        if (json_path_equals(host, "host", name))
+            return json_path_is_true(host, "reachable");
+    return false;
+}
+
+/* Returns NULL unless the answer to GET /v1/ha shows the VM on another host. A VM that is down or
+ * whose host is unreachable may need a restore. Unlike the list of VMs, the inventory does not
+ * follow a second definition. */
+static char *describe_other_copy(const struct gate_caller *c, const json_t *inventory)
+{
+    JSON_EACH (vm, json_object_get(inventory, "vms")) {
+        if (!json_path_equals(vm, "uuid", c->departed))
+            continue;
+        const char *host = text_of(vm, "host");
+        if (strcmp(host, c->socket->agent->config->host) == 0 || !is_reachable(inventory, host))
+            return NULL;
+        if (json_path_equals(vm, "availability", "down") ||
+            json_path_equals(vm, "availability", "unknown"))
+            return NULL;
+        if (c->only_running && json_path_equals(vm, "availability", "stopped"))
+            return NULL;
+        return xasprintf("is now on %s", host);
+    }
+    return NULL;
+}
+
+static char *find_refusal(const struct gate_caller *c, const json_t *answer)
+{
+    if (c->name != NULL)
+        return describe_departed_vm(c, answer);
+    if (c->departed[0] != '\0')
+        return describe_other_copy(c, answer);
+    return copy_or_null(text_at(answer, "refusal"));
+}
+
 bool gate_socket_answered(struct gate_socket *g, uint64_t token, const void *text, size_t len)
 {
     struct gate_caller *c = g != NULL ? g->callers : NULL;
@@ -188,8 +232,7 @@ bool gate_socket_answered(struct gate_socket *g, uint64_t token, const void *tex
     if (c == NULL)
         return true;
     _cleanup_json_ json_t *answer = json_loadb(text, len, 0, NULL);
-    _cleanup_(freep) char *refusal = c->name != NULL ? describe_departed_vm(c, answer)
-                                                     : copy_or_null(text_at(answer, "refusal"));
+    _cleanup_(freep) char *refusal = find_refusal(c, answer);
     const char *line = refusal != NULL ? refusal : START_GATE_YES;
     uv_buf_t buffer = uv_buf_init((char *)(uintptr_t)line, (unsigned)strlen(line));
     if (answer != NULL)

@@ -124,6 +124,8 @@ static int start(struct libvirt *lv, virConnectPtr conn, const struct hv_job *jo
         arrival_prepare(lv, &(struct arrival){.definition = text});
     if (move->restarts && text != NULL && virDomainIsActive(dom) == 0)
         rbd_evict_old_clients(conn, move->vm, text);
+    if (job->definition != NULL && lv->state_dir != NULL)
+        start_gate_note_return(lv->state_dir, virDomainGetName(dom), move->uuid);
     /* Memory that was saved during an earlier stay on this host does not match the disks. */
     unsigned flags = job->definition != NULL && move->restarts ? VIR_DOMAIN_START_FORCE_BOOT : 0;
     if (virDomainCreateWithFlags(dom, flags) < 0)
