@@ -37,7 +37,7 @@ on hv1 "for try in \$(seq 40); do
         qemu-img create -q $KEY -f qcow2 -o encrypt.format=luks,encrypt.key-secret=key,encrypt.iter-time=10 secret 256M && break
     done
     qemu-io $KEY --image-opts driver=qcow2,encrypt.key-secret=key,file.filename=secret -c 'write -P 65 0 1M'
-    truncate -s 256M thin; qemu-io -f raw -c 'write -P 1 0 2M' thin
+    truncate -s 256M thin; chmod 600 thin; qemu-io -f raw -c 'write -P 1 0 2M' thin
     truncate -s 16M base; qemu-io -f raw -c 'write -P 2 0 1M' base
     qemu-img create -q -f qcow2 -b $IMAGES/base -F raw clone; qemu-io -c 'write -P 3 1M 1M' clone; qemu-img snapshot -c old clone" >/dev/null
 lab guest add vault --host hv1 --memory 64 --disk none
@@ -50,8 +50,9 @@ wait_until 30 guests_seen 2 hv1
 
 # ---- a full copy
 check "a foreign file of the same size is not overwritten" refuses_migration 20 hv1 DISK_EXISTS --copy-storage vault hv2
-on hv2 "rm thin; truncate -s 256M thin"
+on hv2 "rm thin; truncate -s 256M thin; chmod 644 thin"
 check "a blank file is used" migrates --copy-storage vault hv2
+check "and gets the mode of the private disk" on hv2 'test $(stat -c %a thin) = 600'
 check "the copies are thin" on hv2 'test $(du -cm thin secret | tail -1 | cut -f1) -le 8'
 check "the raw disk has its data" on hv2 "qemu-io -rU -f raw -c 'read -P 1 0 2M' thin"
 check "the encrypted disk has its data, under the same key" on hv2 \

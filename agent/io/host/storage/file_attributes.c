@@ -242,6 +242,38 @@ int file_attributes_set_acl(const char *path, const Skein__FileAttributes *a, st
     return 0;
 }
 
+bool file_attributes_match(const char *path, const Skein__FileAttributes *a,
+                           struct file_permissions p, struct account qemu)
+{
+    struct stat st;
+    struct acl present, wanted;
+    if (stat(path, &st) < 0 || st.st_uid != p.owner.user || st.st_gid != p.owner.group)
+        return false;
+    ssize_t size = getxattr(path, ACL_ATTRIBUTE, &present, sizeof present);
+    if (size < 0 && errno != ENODATA && errno != EOPNOTSUPP)
+        return false;
+    if (!a->has_group_permissions)
+        return size < 0 && (st.st_mode & ACCESSPERMS) == p.mode;
+    return size == (ssize_t)build_acl(a, qemu, &wanted) &&
+           memcmp(&present, &wanted, (size_t)size) == 0;
+}
+
+int file_attributes_set_permissions(const char *path, struct file_permissions p, struct err *err)
+{
+    struct stat st;
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    if (fd < 0 || fstat(fd, &st) < 0)
+        return err_set(err, ERR_IO, "cannot open %s: %s", path, strerror(errno));
+    if (!S_ISREG(st.st_mode) || st.st_nlink != 1)
+        return err_set(err, ERR_INVALID, "%s is not a regular file with a single name", path);
+    /* Only the owner may set the mode. */
+    if (fchown(fd, geteuid(), (gid_t)-1) < 0 || fchmod(fd, p.mode) < 0 ||
+        fchown(fd, p.owner.user, p.owner.group) < 0)
+        return err_set(err, ERR_IO, "cannot set the owner and mode of %s: %s", path,
+                       strerror(errno));
+    return 0;
+}
+
 bool file_attributes_can_set_acl(const char *directory)
 {
     struct statvfs fs;

@@ -41,6 +41,14 @@ struct file_permissions {
  * a NULL, the file is private to root. */
 struct file_permissions file_attributes_map(const Skein__FileAttributes *a, struct account qemu);
 
+/* Returns true if the file has exactly these permissions, and the ACL of `a`. */
+bool file_attributes_match(const char *path, const Skein__FileAttributes *a,
+                           struct file_permissions p, struct account qemu);
+
+/* Sets the owner, group and mode of an existing file. Refuses symbolic and hard links, which would
+ * change a file elsewhere. Needs CAP_CHOWN, but not CAP_FOWNER. */
+int file_attributes_set_permissions(const char *path, struct file_permissions p, struct err *err);
+
 /* Gives a new file the ACL of `a`, and removes what it has inherited from its directory. Entries of
  * unknown users and groups are left out. Needs CAP_CHOWN, but not CAP_FOWNER. */
 int file_attributes_set_acl(const char *path, const Skein__FileAttributes *a, struct account qemu,

@@ -370,8 +370,11 @@ static int prepare_copy(virConnectPtr conn, const struct disk_move *move, const 
     struct file_record record;
     if (copy->disk.device && reused && !copy->created)
         return 0;
-    if (!reused && !inventory_has(move->how->accepted, ITEM_FILE_ATTRIBUTES) &&
-        likeness_check(path, copy->disk.attributes, here, err) < 0)
+    bool accepts_loss = inventory_has(move->how->accepted, ITEM_FILE_ATTRIBUTES);
+    if (!accepts_loss && likeness_check(path, copy->disk.attributes, here, err) < 0)
+        return -(int)err->code;
+    if (reused && likeness_adopt(path, copy->pool != NULL, copy->disk.attributes, here,
+                                 accepts_loss, err) < 0)
         return -(int)err->code;
     if (copy->preparation == DISK_REPLACE && remove_old_file(conn, move, copy, err) < 0)
         return -(int)err->code;

@@ -209,7 +209,8 @@ static char *format_permissions(struct file_permissions p)
         p.owner.user, p.owner.group);
 }
 
-char *likeness_permissions_xml(const Skein__FileAttributes *a, const Skein__HostCapability *here)
+static struct file_permissions choose_permissions(const Skein__FileAttributes *a,
+                                                  const Skein__HostCapability *here)
 {
     struct account qemu = inherited_read_qemu_account(here);
     struct file_permissions p = file_attributes_map(a, qemu);
@@ -218,7 +219,12 @@ char *likeness_permissions_xml(const Skein__FileAttributes *a, const Skein__Host
      * attributes. */
     if (is_static && (a == NULL || a->is_lent))
         p.owner = qemu;
-    _cleanup_(freep) char *permissions = format_permissions(p);
+    return p;
+}
+
+char *likeness_permissions_xml(const Skein__FileAttributes *a, const Skein__HostCapability *here)
+{
+    _cleanup_(freep) char *permissions = format_permissions(choose_permissions(a, here));
     /* libvirt ignores <nocow/> on a file system that always writes in place. */
     return xasprintf("%s%s", permissions, a != NULL && a->no_cow ? "<nocow/>" : "");
 }
@@ -247,6 +253,26 @@ int likeness_complete(const char *path, const Skein__FileAttributes *a,
     if (a == NULL || !file_attributes_can_set_acl(directory)) /* see likeness_check() */
         return 0;
     return file_attributes_set_acl(path, a, inherited_read_qemu_account(here), err);
+}
+
+int likeness_adopt(const char *path, bool is_in_pool, const Skein__FileAttributes *a,
+                   const Skein__HostCapability *here, bool accepts_loss, struct err *err)
+{
+    struct err why;
+    struct account qemu = inherited_read_qemu_account(here);
+    struct file_permissions p = choose_permissions(a, here);
+    if (a == NULL || file_attributes_match(path, a, p, qemu))
+        return 0;
+    if (is_in_pool && file_attributes_set_permissions(path, p, &why) == 0)
+        return likeness_complete(path, a, here, err);
+    if (accepts_loss)
+        return 0;
+    return err_set_cause(err, ERR_INCOMPATIBLE, "FILE_ATTRIBUTES",
+                         "FILE_ATTRIBUTES: the existing file %s has other permissions than the "
+                         "VM's disk; give it the owner %u:%u, the mode %03o and %s ACL, or use "
+                         "--accept-loss file-attributes",
+                         path, p.owner.user, p.owner.group, a->mode & ACCESSPERMS,
+                         a->has_group_permissions ? "the disk's" : "no");
 }
 
 uint64_t likeness_get_allocated_bytes(const Skein__DiskImage *original)

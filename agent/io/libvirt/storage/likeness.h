@@ -30,6 +30,12 @@ char *likeness_permissions_xml(const Skein__FileAttributes *a, const Skein__Host
 int likeness_complete(const char *path, const Skein__FileAttributes *a,
                       const Skein__HostCapability *here, struct err *err);
 
+/* Gives an existing file that will hold a copy the owner, group, mode and ACL in `a`, which may be
+ * NULL. The path comes from the unprivileged agent, so a file outside the pools is only compared.
+ * Fails if a difference remains, unless accepts_loss is set. */
+int likeness_adopt(const char *path, bool is_in_pool, const Skein__FileAttributes *a,
+                   const Skein__HostCapability *here, bool accepts_loss, struct err *err);
+
 /* Prepares the copy of a running VM's disk in a pool move. libvirt fills an empty file and keeps
  * its attributes, but gives a file that it creates to QEMU. Creates nothing if the original is no
  * file, or if a file server does not let root choose the owner. Fails if the copy would lose an

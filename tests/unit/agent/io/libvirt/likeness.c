@@ -125,6 +125,81 @@ static void the_destination_refuses_a_name_that_it_cannot_find(void **state _unu
     assert_non_null(strstr(err.msg, "--accept-loss file-attributes"));
 }
 
+/* Returns the attributes of a private disk that belongs to this process's user. */
+static Skein__FileAttributes *describe_private_disk(const char *path)
+{
+    Skein__FileAttributes *a = file_attributes_read(path, (struct account){-1U, -1U});
+    a->mode = 0600;
+    return a;
+}
+
+static mode_t read_mode(const char *path)
+{
+    struct stat st;
+    assert_int_equal(stat(path, &st), 0);
+    return st.st_mode & ACCESSPERMS;
+}
+
+static void a_prepared_image_is_changed_only_in_a_pool(void **state _unused_)
+{
+    const Skein__HostCapability here = SKEIN__HOST_CAPABILITY__INIT;
+    char path[] = "/dev/shm/skein-blank-XXXXXX";
+    struct err err;
+    _cleanup_(closep) int fd = mkstemp(path);
+    _cleanup_(freep) char *link = xasprintf("%s.link", path);
+    Skein__FileAttributes *a = describe_private_disk(path);
+    assert_int_equal(fchmod(fd, 0644), 0);
+    assert_int_equal(symlink(path, link), 0);
+    assert_err(likeness_adopt(path, false, a, &here, false, &err), &err, ERR_INCOMPATIBLE,
+               "the mode 600 and no ACL");
+    assert_err(likeness_adopt(link, true, a, &here, false, &err), &err, ERR_INCOMPATIBLE,
+               "FILE_ATTRIBUTES");
+    assert_ok(likeness_adopt(path, false, a, &here, true, &err), &err);
+    assert_int_equal(read_mode(path), 0644);
+
+    assert_ok(likeness_adopt(path, true, a, &here, false, &err), &err);
+    assert_int_equal(read_mode(path), 0600);
+    assert_ok(likeness_adopt(path, false, a, &here, false, &err), &err);
+    replace_copy(&a->owner, "+54321");
+    assert_err(likeness_adopt(path, false, a, &here, false, &err), &err, ERR_INCOMPATIBLE,
+               "the owner 54321:");
+    skein__file_attributes__free_unpacked(a, NULL);
+    unlink(link);
+    unlink(path);
+}
+
+static void a_prepared_image_gets_the_acl_of_the_disk(void **state _unused_)
+{
+    const Skein__HostCapability here = SKEIN__HOST_CAPABILITY__INIT;
+    char path[] = "/dev/shm/skein-blank-XXXXXX";
+    struct err err;
+    if (!file_attributes_can_set_acl("/dev/shm"))
+        skip();
+    _cleanup_(closep) int fd = mkstemp(path);
+    Skein__FileAttributes *plain = describe_private_disk(path), with_acl = *plain;
+    Skein__AclEntry reader = SKEIN__ACL_ENTRY__INIT;
+    reader.name = xasprintf("+%u", geteuid());
+    reader.permissions = 4;
+    with_acl.mode = 0640;
+    CODEC_SET(&with_acl, group_permissions, 0);
+    with_acl.acl = (Skein__AclEntry *[]){&reader};
+    with_acl.n_acl = 1;
+    const Skein__FileAttributes *const disks[] = {&with_acl, plain};
+    for (size_t i = 0; i < ARRAY_SIZE(disks); i++) {
+        assert_err(likeness_adopt(path, false, disks[i], &here, false, &err), &err,
+                   ERR_INCOMPATIBLE, "FILE_ATTRIBUTES");
+        assert_ok(likeness_adopt(path, true, disks[i], &here, false, &err), &err);
+        assert_ok(likeness_adopt(path, false, disks[i], &here, false, &err), &err);
+        Skein__FileAttributes *read = file_attributes_read(path, qemu);
+        assert_int_equal(read->n_acl, disks[i]->n_acl);
+        assert_int_equal(read->mode, disks[i]->mode);
+        skein__file_attributes__free_unpacked(read, NULL);
+    }
+    free(reader.name);
+    skein__file_attributes__free_unpacked(plain, NULL);
+    unlink(path);
+}
+
 static void holes_are_allocated_without_changing_the_data(void **state _unused_)
 {
     char path[] = "/dev/shm/skein-holes-XXXXXX", text[4];
@@ -161,6 +236,8 @@ int main(void)
         cmocka_unit_test(a_plan_names_each_change),
         cmocka_unit_test(a_loss_of_access_is_refused_unless_it_is_accepted),
         cmocka_unit_test(the_destination_refuses_a_name_that_it_cannot_find),
+        cmocka_unit_test(a_prepared_image_is_changed_only_in_a_pool),
+        cmocka_unit_test(a_prepared_image_gets_the_acl_of_the_disk),
         cmocka_unit_test(holes_are_allocated_without_changing_the_data),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
