@@ -156,12 +156,24 @@ static bool is_met_on_demand(const struct model_need *need, const struct model_h
     return network_is_on_demand(h, name);
 }
 
+/* A live migration tests the value of a private secret only if the running QEMU uses it. */
+static bool is_untested_secret(const struct model_need *need, const struct model_host *h)
+{
+    if (need->of[0] != NEED_NEXT_START)
+        return false;
+    if (strcmp(need->kind, "secret") == 0)
+        return lists(h, "private:", need->offer + strlen("secret:"));
+    return strcmp(need->kind, "unverified") == 0;
+}
+
 /* Is it there, or does the host not say anything of the kind? */
 static bool is_met(const struct model_need *need, const struct model_host *h)
 {
     size_t kind = strcspn(need->offer, ":") + 1;
     bool listed = false, amount = is_amount(need->kind);
     bool clock = strcmp(need->kind, "clock") == 0;
+    if (is_untested_secret(need, h))
+        return false;
     if (is_digest(need->kind))
         return !has_other_digest(h, need->offer);
     if (strncmp(need->offer, "stale:", kind) == 0)
@@ -249,7 +261,10 @@ static enum fit_code refuse(const struct model_vm *vm, const struct model_host *
 {
     char said[FIT_TEXT_MAX], remedy[FIT_TEXT_MAX];
     bool pending = is_same_file(need) && compare_file(need, h) == FIT_CHECKSUM_PENDING;
-    const struct kind *kind = find_kind(pending ? "same/pending" : need->kind);
+    bool untested = is_untested_secret(need, h);
+    const struct kind *kind = find_kind(pending    ? "same/pending"
+                                        : untested ? "unverified"
+                                                   : need->kind);
     const char *value = need->offer + strcspn(need->offer, ":") + 1;
     if (has_words(need))
         value = find_lacking_word(need, h);
@@ -266,11 +281,14 @@ static enum fit_code refuse(const struct model_vm *vm, const struct model_host *
     bool differs = has_other_file(need, h);
     expand(differs ? find_kind("same")->said : kind->said, &names, false, said);
     names.vm = shell_choose_vm_name_or_uuid(vm->name, vm->id);
-    expand(next ? "provide the missing resource on {host}, change the persistent definition (virsh "
-                  "edit {vm}), or use --accept-loss next-start"
-                : kind->remedy,
+    bool start_fails = next && !untested;
+    expand(start_fails
+               ? "provide the missing resource on {host}, change the persistent definition (virsh "
+                 "edit {vm}), or use --accept-loss next-start"
+               : kind->remedy,
            &names, true, remedy);
-    fit_refuse(ret, code, "%s%s", next && !differs ? "the VM's next start would fail: " : "", said);
+    fit_refuse(ret, code, "%s%s", start_fails && !differs ? "the VM's next start would fail: " : "",
+               said);
     return fit_relax(ret, code, "need", QUANTITY_UNKNOWN, need->offer, "%s", remedy);
 }
 

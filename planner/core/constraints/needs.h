@@ -11,7 +11,8 @@
  *
  * "rules:NAME DIGEST", "segment:" and "value:" compare content: they are met unless the host lists
  * NAME with another digest. "stale:HOST" is met on every host but HOST. If OF begins with
- * NEED_NEXT_START, only the persistent definition has the need.
+ * NEED_NEXT_START, only the persistent definition has the need. Such a need of a secret is not met
+ * if the secret is private on the VM's host ("unverified:NAME") or on this one ("private:NAME").
  *
  * "console:", "confinement:", "setting:" and "swtpm:" have a list of words. They are met unless the
  * host lists "lacks:WORD" for one of them. "writable:MOUNT" is met unless it lists
@@ -102,6 +103,10 @@
       "define the secret on {host} too (virsh secret-define, secret-set-value)")                   \
     X("value", SECRET, "secret {value}, which {of} of {vm} needs, has another value on {host}",    \
       "set the same value on both hosts (virsh secret-set-value)")                                 \
+    X("unverified", SECRET,                                                                        \
+      "secret {value}, which {of} of {vm} needs at the next start, is private, so Skein cannot "   \
+      "compare it with that of {host}",                                                            \
+      "make sure that both hosts have the same value, then use --accept-loss next-start")          \
     X("filter", NWFILTER, "{host} lacks network filter {value}, which {vm} needs",                 \
       "define the filter on {host} too (virsh nwfilter-define)")                                   \
     X("rules", NWFILTER_DIFFERS,                                                                   \

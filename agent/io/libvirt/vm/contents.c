@@ -278,7 +278,8 @@ static void require(const Skein__HostCapability *home, const char *kind, const c
     }
 }
 
-/* Every host meets an "unverified" need. Only agent/core/storage/disk_check.c acts on it. */
+/* Every host meets an "unverified" need, unless only the next start has it. For copies and offline
+ * migrations, agent/core/storage/disk_check_source.c acts on it. */
 static void mark_private(const Skein__HostCapability *home, const char *of, const char *name,
                          Skein__VmDetail *vm)
 {

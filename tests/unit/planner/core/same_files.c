@@ -33,6 +33,17 @@ static void contents_must_be_equal(void **state)
     assert_int_equal(fit_with("same/backing@vda:/a 11", "absent:/a"), FIT_FILE_DIFFERS);
 }
 
+static void a_private_secret_of_the_next_start_is_refused(void **state)
+{
+    (void)state;
+    assert_int_equal(fit_with("unverified@+vdb:key", "secret:key"), FIT_NEXT_START);
+    assert_int_equal(fit_with("secret@+vdb:key", "private:key"), FIT_NEXT_START);
+    assert_int_equal(fit_with("secret@+vdb:key", "private:other"), FIT_OK);
+    /* QEMU opens the disks of the running definition before the switchover. */
+    assert_int_equal(fit_with("unverified@vdb:key", "secret:key"), FIT_OK);
+    assert_int_equal(fit_with("secret@vdb:key", "private:key"), FIT_OK);
+}
+
 static void hung_storage_takes_no_vm(void **state)
 {
     (void)state;
@@ -42,7 +53,9 @@ static void hung_storage_takes_no_vm(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(contents_must_be_equal),
-                                       cmocka_unit_test(hung_storage_takes_no_vm)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(contents_must_be_equal),
+        cmocka_unit_test(a_private_secret_of_the_next_start_is_refused),
+        cmocka_unit_test(hung_storage_takes_no_vm)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
