@@ -288,6 +288,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/storage/writers.c
     agent/io/libvirt/vm/autostart.c
     agent/io/libvirt/vm/backup.c
+    agent/io/libvirt/vm/boot_files.c
     agent/io/libvirt/vm/contents.c
     agent/io/libvirt/vm/definition.c
     agent/io/libvirt/vm/describe.c

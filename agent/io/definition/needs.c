@@ -2,11 +2,13 @@
  * way at its own host. */
 #include "agent/io/definition/needs.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/storage/files.h"
 #include "agent/io/hypervisor/hypervisor.h"
+#include "planner/core/constraints/needs.h"
 #include "planner/core/model/site_map.h"
 #include "proto/codec.h"
 
@@ -58,6 +60,13 @@ static void tell_nic(const struct need_nic *nic, bool active, const Skein__HostC
     }
 }
 
+/* A kernel, an initrd, an Ignition file or the like. Files of packages differ between versions. */
+static bool is_own_boot_file(const struct need_file *f)
+{
+    return strcmp(f->kind, "file") == 0 && !starts_with(f->path, "/usr/share/") &&
+           !starts_with(f->path, "/usr/lib/");
+}
+
 /* Media are needed wherever they are from, and what a shared disk is based on; that of a disk which
  * is its host's own is copied with it. All else is held to the lists where those can be expected to
  * have it. What no list has, or only that of a pool which others may lack, hosts are asked for
@@ -74,6 +83,8 @@ static void tell_file(const struct need_file *f, const Skein__HostCapability *ho
         return;
     bool listed = strcmp(f->kind, NEED_PLACE) != 0 && lists(home, "file", value);
     char *size = strrchr(value, ' ');
+    if (is_own_boot_file(f) && size != NULL && isdigit((unsigned char)size[1]))
+        tell(vm, NEED_BOOT_FILE, f->of, f->path);
     if (always || listed)
         tell(vm, f->kind, f->of, value);
     if ((!listed || !files_is_usual(value)) && lists(home, "file", "") && size != NULL &&

@@ -281,7 +281,7 @@ static enum fit_code refuse(const struct model_vm *vm, const struct model_host *
     bool differs = has_other_file(need, h);
     expand(differs ? find_kind("same")->said : kind->said, &names, false, said);
     names.vm = shell_choose_vm_name_or_uuid(vm->name, vm->id);
-    bool start_fails = next && !untested;
+    bool start_fails = next && !untested && !is_same_file(need);
     expand(start_fails
                ? "provide the missing resource on {host}, change the persistent definition (virsh "
                  "edit {vm}), or use --accept-loss next-start"
@@ -289,7 +289,9 @@ static enum fit_code refuse(const struct model_vm *vm, const struct model_host *
            &names, true, remedy);
     fit_refuse(ret, code, "%s%s", start_fails && !differs ? "the VM's next start would fail: " : "",
                said);
-    return fit_relax(ret, code, "need", QUANTITY_UNKNOWN, need->offer, "%s", remedy);
+    bool can_accept = code == FIT_NEXT_START && is_same_file(need);
+    return fit_relax(ret, code, "need", QUANTITY_UNKNOWN, need->offer, "%s%s", remedy,
+                     can_accept ? ", or use --accept-loss next-start" : "");
 }
 
 enum fit_code needs_check(const struct model_vm *vm, const struct model_host *h, int *item,

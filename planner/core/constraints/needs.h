@@ -24,6 +24,7 @@
 
 #define NEED_NEXT_START '+'
 #define NEED_WRITABLE "writable"
+#define NEED_BOOT_FILE "boot" /* always met; the VM's host replaces it with a "same" need */
 #define OFFER_READ_ONLY "read-only"
 #define OFFER_LACKS "lacks"
 

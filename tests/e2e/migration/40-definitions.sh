@@ -77,6 +77,8 @@ check "a processor that is asked for past libvirt" wait_until 30 named 'option -
 check "a clipboard that QEMU does not move" wait_until 30 named 'clipboard through qemu-vdagent'
 check "a link to shared storage that only one host has" wait_until 30 named 'images/mine leads to no shared storage on hv1'
 check "a file outside the usual folders that only one host has" wait_until 30 named 'hv1 lacks /var/lib/libvirt/elsewhere/start.ign'
+lab exec hv1 sh -c 'echo [] >/var/lib/libvirt/elsewhere/start.ign'
+check "or that has other contents there" wait_until 30 named 'start.ign, which ignited reads as fwcfg, has different contents on hv1'
 check "a folder for its log that only one host has" wait_until 30 named 'hv1 lacks /var/lib/libvirt/elsewhere/logs'
 not_named() { dry && ! has -F "$1" <"$WORK/dry"; }
 check "but none that both have there" wait_until 30 not_named tools.iso

@@ -39,6 +39,9 @@ static void look_for_files(const Skein__VmDetail *vm, Skein__HostCapability *cap
             continue;
         if (strncmp(vm->needs[i], "present@", 8) == 0 && mounts != NULL) {
             line = files_answer(mounts, value + 1);
+        } else if (starts_with(vm->needs[i], "same@") && end != NULL && mounts != NULL) {
+            _cleanup_(freep) char *path = xasprintf("%.*s", (int)(end - value - 1), value + 1);
+            files_offer(mounts, path, cap);
         } else if (strncmp(vm->needs[i], "file", 4) == 0 && end != NULL) {
             _cleanup_(freep) char *path = xasprintf("%.*s", (int)(end - value - 1), value + 1);
             line = files_name(path, text, sizeof text) ? xasprintf("file:%s", text) : NULL;

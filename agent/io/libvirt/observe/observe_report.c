@@ -7,6 +7,7 @@
 #include "agent/io/libvirt/observe/observer.h"
 #include "agent/io/libvirt/storage/likeness.h"
 #include "agent/io/libvirt/vm/backup.h"
+#include "agent/io/libvirt/vm/boot_files.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "planner/core/model/arrival_memory.h"
 #include "planner/core/model/cpu_list.h"
@@ -67,6 +68,7 @@ void observer_refresh_detail(const struct observer *o, struct known_domain *k)
     vm->state = libvirt_vm_state(k->state, k->reason, k->is_incoming);
     fill_manager(o, vm);
     contents_require(o->facts->capability, vm);
+    boot_files_require_checksums(vm);
     fill_disks(&o->facts->pools, &k->description.xml, vm);
     likeness_describe(o->facts->capability, vm);
 }

@@ -406,7 +406,7 @@ static void require_start_file(const char *need, Skein__VmDetail *vm)
         _cleanup_(freep) char *present = xasprintf("present%.*s", (int)(size - of), of);
         add_next_need(vm, present);
     } else if (starts_with(need, "file") || starts_with(need, "present@") ||
-               starts_with(need, "sought@")) {
+               starts_with(need, "sought@") || starts_with(need, NEED_BOOT_FILE "@")) {
         add_next_need(vm, need);
     }
 }

@@ -29,6 +29,8 @@ static void contents_must_be_equal(void **state)
     assert_int_equal(fit_with("same@sda:/a 11", "digest:/a b.iso 22"), FIT_OK); /* another file */
     assert_int_equal(fit_with("same@sda:/a -", "digest:/a -"), FIT_FILE_DIFFERS);
     assert_int_equal(fit_with("same@sda:/a ?", "digest:/a ?"), FIT_CHECKSUM_PENDING);
+    assert_int_equal(fit_with("same@+kernel:/a 11", "digest:/a 22"), FIT_NEXT_START);
+    assert_int_equal(fit_with("same@+kernel:/a 11", "digest:/a ?"), FIT_CHECKSUM_PENDING);
     assert_int_equal(fit_with("same@sda:/a 11", "absent:/a"), FIT_OK);
     assert_int_equal(fit_with("same/backing@vda:/a 11", "absent:/a"), FIT_FILE_DIFFERS);
 }

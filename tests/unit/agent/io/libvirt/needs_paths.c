@@ -1,4 +1,9 @@
 /* What QEMU opens when it starts: the other host has to have it, too. */
+#include <unistd.h>
+
+#include "agent/io/host/storage/digest.h"
+#include "agent/io/libvirt/vm/boot_files.h"
+#include "proto/base/fd.h"
 #include "proto/base/texts.h"
 #include "tests/unit/agent/io/libvirt/needs_fixture.h"
 
@@ -17,6 +22,47 @@ static void what_qemu_is_started_with_must_be_there(void **state)
     assert_string_equal(between(clock, "", "clock:2600000000", "clock:2100000000"), "NEED");
     assert_string_equal(between(clock, "", "clock:2600000000", "clock:2599998000"), "");
     assert_string_equal(between(clock, "", "clock:2600000000", "file:"), ""); /* it scales */
+}
+
+/* Returns the first refusal by a host whose file at this path has the given checksum. */
+static const char *judge_kernel(const char *path, const char *digest)
+{
+    static struct verdict v;
+    struct err err = {0};
+    struct domain_xml d;
+    struct vm_needs n;
+    Skein__HostCapability *from = good_host(), *to = good_host();
+    _cleanup_(freep) char *offer = xasprintf("digest:%s %s", path, digest);
+    _cleanup_(freep) char *top =
+        xasprintf("<commandline><arg value='-kernel'/><arg value='%s'/></commandline>", path);
+    _cleanup_(freep) char *text = definition(top, "");
+    give(&to->offers, &to->n_offers, offer);
+    assert_ok(domain_xml_parse(text, &d, &err), &err);
+    assert_ok(needs_xml_parse(text, &n, &err), &err);
+    needs_tell(&n, from, name_file, NULL, d.vm);
+    boot_files_require_checksums(d.vm);
+    v = (struct verdict){0};
+    const struct judge_pair pair = {.vm = d.vm, .from = from, .to = to, .to_name = "hv2"};
+    assert_ok(judge_pair(&pair, found, &v, &err), &err);
+    needs_done(&n);
+    domain_xml_done(&d);
+    drop(from);
+    drop(to);
+    return v.code;
+}
+
+static void boot_files_must_have_the_same_contents(void **state)
+{
+    (void)state;
+    char path[] = "/dev/shm/skein-kernel-XXXXXX", digest[DIGEST_SIZE];
+    _cleanup_(closep) int fd = mkstemp(path);
+    assert_int_equal(write(fd, "version 1", 9), 9);
+    assert_true(digest_file(path, digest));
+    assert_string_equal(judge_kernel(path, digest), "");
+    digest[0] = digest[0] == '0' ? '1' : '0';
+    assert_string_equal(judge_kernel(path, digest), "FILE_DIFFERS");
+    assert_string_equal(judge_kernel("/usr/lib/os-release", digest), ""); /* of a package */
+    unlink(path);
 }
 
 /* Each is refused by a host that says it lacks the path, and by no other; NULL: none is needed. */
@@ -161,6 +207,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_qemu_is_started_with_must_be_there),
+        cmocka_unit_test(boot_files_must_have_the_same_contents),
         cmocka_unit_test(places_must_be_there),
         cmocka_unit_test(a_port_of_the_host_blocks_and_must_be_there),
         cmocka_unit_test(a_volume_that_is_only_read_is_a_medium),
