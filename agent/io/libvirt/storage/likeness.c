@@ -267,12 +267,12 @@ int likeness_adopt(const char *path, bool is_in_pool, const Skein__FileAttribute
         return likeness_complete(path, a, here, err);
     if (accepts_loss)
         return 0;
-    return err_set_cause(err, ERR_INCOMPATIBLE, "FILE_ATTRIBUTES",
-                         "FILE_ATTRIBUTES: the existing file %s has other permissions than the "
-                         "VM's disk; give it the owner %u:%u, the mode %03o and %s ACL, or use "
-                         "--accept-loss file-attributes",
-                         path, p.owner.user, p.owner.group, a->mode & ACCESSPERMS,
-                         a->has_group_permissions ? "the disk's" : "no");
+    return err_set(err, ERR_INCOMPATIBLE,
+                   "the existing file %s has other permissions than the "
+                   "VM's disk; give it the owner %u:%u, the mode %03o and %s ACL, or use "
+                   "--accept-loss file-attributes",
+                   path, p.owner.user, p.owner.group, a->mode & ACCESSPERMS,
+                   a->has_group_permissions ? "the disk's" : "no");
 }
 
 uint64_t likeness_get_allocated_bytes(const Skein__DiskImage *original)

@@ -153,7 +153,7 @@ static void a_prepared_image_is_changed_only_in_a_pool(void **state _unused_)
     assert_err(likeness_adopt(path, false, a, &here, false, &err), &err, ERR_INCOMPATIBLE,
                "the mode 600 and no ACL");
     assert_err(likeness_adopt(link, true, a, &here, false, &err), &err, ERR_INCOMPATIBLE,
-               "FILE_ATTRIBUTES");
+               "has other permissions");
     assert_ok(likeness_adopt(path, false, a, &here, true, &err), &err);
     assert_int_equal(read_mode(path), 0644);
 
@@ -187,7 +187,7 @@ static void a_prepared_image_gets_the_acl_of_the_disk(void **state _unused_)
     const Skein__FileAttributes *const disks[] = {&with_acl, plain};
     for (size_t i = 0; i < ARRAY_SIZE(disks); i++) {
         assert_err(likeness_adopt(path, false, disks[i], &here, false, &err), &err,
-                   ERR_INCOMPATIBLE, "FILE_ATTRIBUTES");
+                   ERR_INCOMPATIBLE, "has other permissions");
         assert_ok(likeness_adopt(path, true, disks[i], &here, false, &err), &err);
         assert_ok(likeness_adopt(path, false, disks[i], &here, false, &err), &err);
         Skein__FileAttributes *read = file_attributes_read(path, qemu);
