@@ -3,6 +3,7 @@
 #include <aio.h>
 #include <endian.h>
 #include <errno.h>
+#include <gnutls/crypto.h>
 #include <sodium.h>
 #include <string.h>
 #include <unistd.h>
@@ -11,6 +12,8 @@
 
 #define READ_BYTES (16 * CHECKSUM_BLOCK_BYTES)
 #define ALIGNMENT ((size_t)4096) /* of buffers and lengths, for O_DIRECT */
+#define GMAC_NONCE_BYTES 12
+#define GMAC_TAG_BYTES 16
 
 static bool is_zero(const uint8_t *data, size_t length)
 {
@@ -30,21 +33,43 @@ static int init_library(struct err *err)
 
 int checksum_make_key(struct checksum_key *ret, struct err *err)
 {
-    _Static_assert(sizeof ret->bytes == crypto_onetimeauth_poly1305_KEYBYTES, "the size of a key");
     if (init_library(err) < 0)
         return -(int)err->code;
-    crypto_onetimeauth_poly1305_keygen(ret->bytes);
+    randombytes_buf(ret->bytes, sizeof ret->bytes);
     return 0;
 }
 
-static void sum_block(struct checksum_block *block, const struct checksum_key *key)
+static void gmac_done(gnutls_aead_cipher_hd_t *gmac)
 {
+    if (*gmac != NULL)
+        gnutls_aead_cipher_deinit(*gmac);
+}
+
+/* GMAC is GCM without a plaintext. GnuTLS computes it twice as fast as a cipher than as a MAC. */
+static int gmac_init(const struct checksum_key *key, gnutls_aead_cipher_hd_t *ret, struct err *err)
+{
+    const gnutls_datum_t bytes = {(unsigned char *)key->bytes, sizeof key->bytes};
+    gnutls_aead_cipher_hd_t gmac;
+    int rc = gnutls_aead_cipher_init(&gmac, GNUTLS_CIPHER_AES_256_GCM, &bytes);
+    if (rc < 0)
+        return err_set(err, ERR_IO, "cannot initialise AES-GCM: %s", gnutls_strerror(rc));
+    *ret = gmac;
+    return 0;
+}
+
+static void sum_block(struct checksum_block *block, gnutls_aead_cipher_hd_t gmac)
+{
+    static const uint8_t nonce[GMAC_NONCE_BYTES];
+    size_t size = GMAC_TAG_BYTES;
     if (is_zero(block->data, block->length))
         return;
-    if (key != NULL)
-        crypto_onetimeauth_poly1305(block->sum, block->data, block->length, key->bytes);
-    else
+    if (gmac == NULL) {
         crypto_generichash(block->sum, HASH_SIZE, block->data, block->length, NULL, 0);
+        return;
+    }
+    int rc = gnutls_aead_cipher_encrypt(gmac, nonce, sizeof nonce, block->data, block->length,
+                                        GMAC_TAG_BYTES, "", 0, block->sum, &size);
+    REQUIRE(rc == 0 && size == GMAC_TAG_BYTES);
 }
 
 /* Returns the offset of the next block that may hold data. A block device reports no holes. */
@@ -118,14 +143,14 @@ static int chunk_complete(struct chunk *c, int fd, struct err *err)
     return 0;
 }
 
-static bool chunk_visit(const struct chunk *c, const struct checksum_key *key, checksum_visit visit,
+static bool chunk_visit(const struct chunk *c, gnutls_aead_cipher_hd_t gmac, checksum_visit visit,
                         void *arg)
 {
     for (size_t at = 0; at < c->length; at += CHECKSUM_BLOCK_BYTES) {
         struct checksum_block block = {.offset = c->offset + at,
                                        .length = MIN(c->length - at, CHECKSUM_BLOCK_BYTES),
                                        .data = c->data + at};
-        sum_block(&block, key);
+        sum_block(&block, gmac);
         if (!visit(&block, arg))
             return false;
     }
@@ -135,7 +160,8 @@ static bool chunk_visit(const struct chunk *c, const struct checksum_key *key, c
 int checksum_read(int fd, const struct checksum_key *key, uint64_t offset, uint64_t end,
                   checksum_visit visit, void *arg, struct err *err)
 {
-    if (init_library(err) < 0)
+    _cleanup_(gmac_done) gnutls_aead_cipher_hd_t gmac = NULL;
+    if (init_library(err) < 0 || (key != NULL && gmac_init(key, &gmac, err) < 0))
         return -(int)err->code;
     _cleanup_(chunk_done) struct chunk one = {0}, other = {0};
     struct chunk *current = &one, *next = &other;
@@ -144,7 +170,7 @@ int checksum_read(int fd, const struct checksum_key *key, uint64_t offset, uint6
         if (chunk_complete(current, fd, err) < 0)
             return -(int)err->code;
         chunk_request(next, fd, current->offset + current->length, end);
-        if (!chunk_visit(current, key, visit, arg))
+        if (!chunk_visit(current, gmac, visit, arg))
             return err_set(err, ERR_CANCELLED, "the checksum was cancelled");
         struct chunk *visited = current;
         current = next;

@@ -4,9 +4,9 @@
  * offsets and checksums. A block of zeros counts as a hole, because file systems differ in where
  * they keep holes. Both hosts must use the same format: never change it.
  *
- * With a key, a block's checksum is its Poly1305 tag (RFC 8439). Two different blocks have the same
- * tag with a probability below 2^-90, if their author knows neither the key nor any tag. Without a
- * key, it is BLAKE2b-256, which takes three times as long. */
+ * With a key, a block's checksum is its AES-256-GMAC tag (NIST SP 800-38D) with a nonce of zeros.
+ * Two different blocks have the same tag with a probability below 2^-115, if their author knows
+ * neither the key nor any tag. Without a key, it is BLAKE2b-256, which is much slower. */
 #ifndef SKEIN_AGENT_IO_HOST_STORAGE_CHECKSUM_H
 #define SKEIN_AGENT_IO_HOST_STORAGE_CHECKSUM_H
 

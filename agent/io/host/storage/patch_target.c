@@ -58,6 +58,7 @@ int patch_target_open(const char *path, const char *sums, const struct checksum_
     t->fd = file_attributes_open_for_writing(path);
     if (t->fd < 0 || fstat(t->fd, &t->left) < 0)
         return fail(err, "opened");
+    posix_fadvise(t->fd, 0, 0, POSIX_FADV_SEQUENTIAL);
     t->writers = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
     if (t->writers < 0 || inotify_add_watch(t->writers, path, IN_CLOSE_WRITE) < 0)
         return fail(err, "watched");

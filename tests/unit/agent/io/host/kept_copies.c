@@ -175,6 +175,23 @@ static void checksums_depend_on_the_key_and_on_every_block(void **state _unused_
     assert_string_not_equal(other_key, first);
 }
 
+static bool take_sum(const struct checksum_block *block, void *ret)
+{
+    hash_hex(block->sum, ret);
+    return true;
+}
+
+/* Hosts with different libraries must agree. The tag is that of `openssl mac GMAC`. */
+static void keyed_checksum_is_gmac(void **state _unused_)
+{
+    struct err err;
+    char sum[HASH_HEX_SIZE];
+    run("head -c 65531 /dev/zero | tr '\\0' a >disk");
+    _cleanup_(closep) int fd = open(disk, O_RDONLY | O_CLOEXEC);
+    assert_ok(checksum_read(fd, &(struct checksum_key){{1}}, 0, 65531, take_sum, sum, &err), &err);
+    assert_string_equal(sum, "bc20ed4d4abe3257fa49ac25f556e99b00000000000000000000000000000000");
+}
+
 static void other_writer_ends_the_patching(void **state _unused_)
 {
     static const char *const commands[] = {
@@ -277,6 +294,7 @@ int main(void)
         cmocka_unit_test(all_copies_go_and_nothing_else),
         cmocka_unit_test(checksum_follows_every_patch),
         cmocka_unit_test(checksums_depend_on_the_key_and_on_every_block),
+        cmocka_unit_test(keyed_checksum_is_gmac),
         cmocka_unit_test(other_writer_ends_the_patching),
         cmocka_unit_test(prepared_copy_is_never_an_image),
         cmocka_unit_test(compressed_blocks_are_checked),
