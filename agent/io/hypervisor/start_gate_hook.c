@@ -343,7 +343,7 @@ static bool check_not_created_again(const struct gate_vm *vm)
     return check_not_elsewhere(vm, strstr(record, START_GATE_RETURNING) != NULL);
 }
 
-/* Returns false if the VM would start without the writes in an overlay. An override is meant for a
+/* Returns false if the VM would lose writes because of an overlay. An override is meant for a
  * second copy, so it lifts only a refusal that a broken installation causes. */
 static bool check_overlays(const struct gate_vm *vm, bool is_overridden)
 {

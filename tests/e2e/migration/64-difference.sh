@@ -74,6 +74,16 @@ check "after a cancellation, the VM returns to its own file" wait_until 30 is_ba
 check "with its data" is_whole hv1
 
 wait_until 20 has_copy hv2 db.raw
+freeze
+virsh_on hv1 suspend db
+cancel &
+thaw
+wait $!
+check "the overlay of a paused VM waits" wait_until 60 finding "the VM is paused"
+check "so that virtlockd lets the VM resume" virsh_on hv1 resume db
+check "and it is merged then" wait_until 60 is_back
+
+wait_until 20 has_copy hv2 db.raw
 definition hv1 db >"$WORK/old.xml"
 freeze
 virsh_on hv1 define /dev/stdin <"$WORK/old.xml"

@@ -7,6 +7,7 @@
 #include <sys/statvfs.h>
 
 #include "agent/core/base/health.h"
+#include "agent/io/config/libvirt_conf.h"
 #include "agent/io/host/storage/files.h"
 #include "agent/io/host/storage/image.h"
 #include "agent/io/libvirt/host/host_file.h"
@@ -152,11 +153,11 @@ static const struct disk_chain *find_user(const struct disk_chains *chains, cons
 }
 
 /* Only the record of an offline merge is sealed. */
-static int note_merged(struct file_record *record, bool is_merged, struct err *err)
+static int note_unmerged(struct file_record *record, struct err *err)
 {
-    if (record->is_merged == is_merged && record->version[0] == '\0')
+    if (!record->is_merged && record->version[0] == '\0')
         return 0;
-    record->is_merged = is_merged;
+    record->is_merged = false;
     record->version[0] = '\0';
     return file_record_put(record, err);
 }
@@ -165,6 +166,26 @@ static int note_merged(struct file_record *record, bool is_merged, struct err *e
 static bool is_in_disk(const struct file_record *record)
 {
     return record->is_merged && file_record_state(record, NULL) == FILE_INTACT;
+}
+
+/* The pivot was requested, and its result is not known. Before it, the overlay has the latest
+ * writes. After it, the disk has them, and the overlay would hide them. */
+static bool may_have_pivoted(const struct file_record *record)
+{
+    return record->is_merged && record->version[0] == '\0';
+}
+
+/* libvirt syncs a definition's file and renames it, but does not sync the directory. Until that
+ * happens, a power cut brings the previous definition back. */
+static int sync_definitions(struct err *err)
+{
+    _cleanup_(closep) int fd =
+        open(LIBVIRT_CONF_DIRECTORY "/qemu", O_RDONLY | O_CLOEXEC | O_DIRECTORY);
+    if (fd < 0) /* this libvirt keeps them elsewhere */
+        sync();
+    else if (fsync(fd) < 0)
+        return err_set(err, ERR_IO, "cannot flush libvirt's definitions: %s", strerror(errno));
+    return 0;
 }
 
 static int check_chain(const struct disk_chain *chain, const struct file_record *record,
@@ -191,8 +212,6 @@ static void note_commit(struct file_record *record, const char *error)
     _cleanup_(freep) char *why = text_label(error, sizeof record->keep - 1);
     snprintf(record->keep, sizeof record->keep, "%s", why);
     record->tried_at = clock_mono();
-    record->is_merged = false;
-    record->version[0] = '\0';
     file_record_put(record, &(struct err){0});
 }
 
@@ -224,25 +243,56 @@ static int begin_commit(virDomainPtr dom, const struct disk_chain *chain,
     return rc < 0 ? rc : 1;
 }
 
-static int merge(virDomainPtr dom, const struct disk_chain *chain, struct file_record *record,
+/* QEMU switches to the disk before libvirt saves the definition, so a VM that ends in between
+ * leaves no trace of the switch. The record marks that time. Pausing the guest meanwhile is not an
+ * option: with virtlockd, libvirt cannot resume a VM that was paused during a pivot. */
+static int pivot(const struct owner *o, const struct disk_chain *chain, struct file_record *record,
+                 struct err *err)
+{
+    if (o->seen.state != SKEIN__VM_STATE__VM_RUNNING)
+        return err_set(err, ERR_CONFLICT, "the VM is paused; resume it");
+    /* Once the record is marked, a definition without the overlay must prove the pivot. */
+    const struct disk_chain *next = find_user(&o->persistent, record->copy);
+    if (next != NULL && text_is(next->layers[0].path, record->copy))
+        return overlay_offline_restore(o->dom, record, chain->layers[1].format, err) < 0
+                   ? -(int)err->code
+                   : 1;
+    bool was_marked = may_have_pivoted(record);
+    record->is_merged = true;
+    record->version[0] = '\0';
+    if (sync_definitions(err) < 0 || file_record_put(record, err) < 0)
+        return -(int)err->code;
+    if (virDomainBlockJobAbort(o->dom, chain->target, VIR_DOMAIN_BLOCK_JOB_ABORT_PIVOT) == 0)
+        return sync_definitions(err) < 0 ? -(int)err->code : 1;
+    log_debug("VM %s: cannot pivot yet: %s", record->vm, virGetLastErrorMessage());
+    /* Only this error shows that QEMU has not received the request. */
+    if (virGetLastErrorCode() == VIR_ERR_BLOCK_COPY_ACTIVE && !was_marked)
+        return note_unmerged(record, err) < 0 ? -(int)err->code : 1;
+    return 1;
+}
+
+static int merge(const struct owner *o, const struct disk_chain *chain, struct file_record *record,
                  struct err *err)
 {
     virDomainBlockJobInfo job;
-    int has_job = virDomainGetBlockJobInfo(dom, chain->target, &job, 0);
+    _cleanup_(disk_chains_done) struct disk_chains live = {0};
+    int has_job = virDomainGetBlockJobInfo(o->dom, chain->target, &job, 0);
     if (has_job < 0)
         return libvirt_error(err, "cannot query its block job");
-    if (has_job == 0)
-        return begin_commit(dom, chain, record, err);
+    if (has_job == 0) {
+        if (read_chains(o->dom, 0, &live, err) < 0)
+            return -(int)err->code;
+        /* The job may just have ended with a pivot, or with the VM. */
+        if (find_user(&live, record->path) == NULL || virDomainIsActive(o->dom) != 1)
+            return 1;
+        return note_unmerged(record, err) < 0 ? -(int)err->code
+                                              : begin_commit(o->dom, chain, record, err);
+    }
     if (job.type != VIR_DOMAIN_BLOCK_JOB_TYPE_ACTIVE_COMMIT)
         return err_set(err, ERR_CONFLICT, "another block job is running on the disk");
     if (job.end == 0 || job.cur < job.end)
         return 1;
-    /* The note comes first, because a later step could not tell a pivot from an old definition. */
-    if (note_merged(record, true, err) < 0)
-        return -(int)err->code;
-    if (virDomainBlockJobAbort(dom, chain->target, VIR_DOMAIN_BLOCK_JOB_ABORT_PIVOT) < 0)
-        log_debug("VM %s: cannot pivot yet: %s", record->vm, virGetLastErrorMessage());
-    return 1;
+    return pivot(o, chain, record, err);
 }
 
 static int check_offline_merge(virDomainPtr dom, const struct disk_chain *chain, struct err *err)
@@ -262,8 +312,11 @@ static int merge_offline(virDomainPtr dom, const struct disk_chain *chain,
 {
     const char *format = chain->layers[1].format;
     bool is_committed = record->version[0] != '\0' && is_in_disk(record);
-    if (!is_committed && note_merged(record, false, err) < 0)
+    if (!is_committed && !may_have_pivoted(record) && note_unmerged(record, err) < 0)
         return -(int)err->code;
+    /* Nothing changes that result, and the comparison reads the whole disk. */
+    if (may_have_pivoted(record) && text_is(record->keep, OVERLAY_OFFLINE_UNDECIDED))
+        return err_set(err, ERR_CONFLICT, OVERLAY_OFFLINE_UNDECIDED);
     if (check_offline_merge(dom, chain, err) < 0)
         return -(int)err->code;
     if (is_committed)
@@ -320,7 +373,7 @@ static int delete_unused(virConnectPtr conn, const struct file_record *record, s
         return err_set(err, ERR_CONFLICT, "QEMU has it open, but libvirt does not know that");
     if (has_writes)
         return err_set(err, ERR_CONFLICT, "the VM's definition does not name it");
-    if (host_file_delete(conn, record->path, err) < 0)
+    if (sync_definitions(err) < 0 || host_file_delete(conn, record->path, err) < 0)
         return -(int)err->code;
     log_info("VM %s: removed the overlay %s", record->vm, record->path);
     file_record_forget(record->path);
@@ -370,7 +423,7 @@ static int take_step(virConnectPtr conn, const char *path, struct err *err)
         return merge_offline(o.dom, chain, &record, err);
     if (o.seen.job || strcmp(o.seen.reason, HV_REASON_MIGRATING) == 0)
         return err_set(err, ERR_CONFLICT, "the VM has a job");
-    return merge(o.dom, chain, &record, err);
+    return merge(&o, chain, &record, err);
 }
 
 static int step(struct libvirt *lv, virConnectPtr conn, const struct file_record *record,
@@ -446,8 +499,12 @@ static int check_start(const struct disk_chains *chains, struct err *err)
     size_t n;
     _cleanup_(freep) struct file_record *records = list_records(NULL, &n);
     for (const struct file_record *r = records; r < records + n; r++) {
+        bool uses_overlay = find_user(chains, r->path) != NULL;
+        if (uses_overlay && is_in_disk(r))
+            return err_set(err, ERR_CONFLICT, "its disk may have newer writes than the overlay %s",
+                           r->path);
         /* A disk that was detached is not needed, and one on its overlay has all writes. */
-        if (find_user(chains, r->copy) == NULL || find_user(chains, r->path) != NULL)
+        if (find_user(chains, r->copy) == NULL || uses_overlay)
             continue;
         if (access(r->path, F_OK) < 0 && errno == ENOENT) /* an admin has deleted it */
             continue;

@@ -9,6 +9,7 @@
  * |---------------------------------------------------|-------------------------------------------|
  * | runs on the overlay                               | Commit into the disk, and then pivot.     |
  * | is shut off on the overlay                        | Commit it, and change the definition back.|
+ * | has ended during the pivot, on the overlay        | The same, if the commit changes nothing.  |
  * | is shut off on the disk, which is still frozen    | Define it on the overlay again.           |
  * | names it nowhere, and it is merged or unwritten   | Delete it.                                |
  * | anything else                                     | Keep it, and report that as a finding.    |
@@ -45,7 +46,8 @@ int overlay_retire(const char *disk, bool is_proven, struct err *err);
 int overlay_end_move(struct libvirt *lv, const struct hv_move *move, struct err *err);
 
 /* Call this before a start, because AppArmor forbids a commit after it. Merges the overlays of the
- * VM if it is shut off. Refuses if the VM would start without the writes in an overlay. */
+ * VM if it is shut off. Refuses if the VM would start without the writes in an overlay, or on an
+ * overlay that may hide newer writes. */
 int overlay_prepare_start(struct libvirt *lv, virConnectPtr conn, const char *uuid,
                           struct err *err);
 /* The same refusal for any other start. It opens the records, and never calls libvirt. */

@@ -15,6 +15,7 @@
 #include "proto/canon.h"
 
 #define COMMIT_TIMEOUT_MS 3600000
+#define COMPARE_DIFFERS 1 /* the exit status of qemu-img compare */
 /* An older time on the disk can be that of a restored backup, or of a clock that was reset. */
 #define FROZEN_WITHIN_S 60
 
@@ -69,23 +70,38 @@ static int check_header(const char *path, const char *format, struct err *err)
     return 0;
 }
 
-static char *format_chain(const struct commit *c)
+static char *format_image(const struct commit *c, bool has_overlay)
 {
     json_t *disk = json_pack("{s:s, s:{s:s, s:s}}", "driver", c->format, "file", "driver", "file",
                              "filename", c->record.copy);
     if (text_is(c->format, "qcow2"))
         json_object_set_new(disk, "backing", json_null());
-    _cleanup_json_ json_t *chain =
-        json_pack("{s:s, s:{s:s, s:s}, s:o}", "driver", "qcow2", "file", "driver", "file",
-                  "filename", c->record.path, "backing", disk);
+    _cleanup_json_ json_t *chain = disk;
+    if (has_overlay)
+        chain = json_pack("{s:s, s:{s:s, s:s}, s:o}", "driver", "qcow2", "file", "driver", "file",
+                          "filename", c->record.path, "backing", disk);
     _cleanup_(freep) char *text = json_dumps(chain, JSON_COMPACT);
     return xasprintf("json:%s", or_empty(text));
+}
+
+/* If the guest sees the same with and without the overlay, it does not matter which is newer. */
+static int check_equal(const struct commit *c, struct err *err)
+{
+    _cleanup_(freep) char *chain = format_image(c, true), *disk = format_image(c, false);
+    const char *const argv[] = {"qemu-img", "compare", "-q", chain, disk, NULL};
+    char said[256] = "";
+    int status;
+    if (command_run(argv, NULL, COMMIT_TIMEOUT_MS, said, sizeof said, &status, err) < 0)
+        return -(int)err->code;
+    if (status == COMPARE_DIFFERS)
+        return err_set(err, ERR_CONFLICT, OVERLAY_OFFLINE_UNDECIDED);
+    return status == 0 ? 0 : err_set(err, ERR_IO, "cannot compare it with the disk: %s", said);
 }
 
 static int run_qemu_img(const struct commit *c, struct err *err)
 {
     _cleanup_(give_back) struct borrowed overlay = {.fd = -1}, disk = {.fd = -1};
-    _cleanup_(freep) char *chain = format_chain(c);
+    _cleanup_(freep) char *chain = format_image(c, true);
     const char *const argv[] = {"qemu-img", "commit", "-q", "-d", chain, NULL};
     char said[256] = "";
     int status;
@@ -94,6 +110,11 @@ static int run_qemu_img(const struct commit *c, struct err *err)
     if (check_header(c->record.path, "qcow2", err) < 0 ||
         check_header(c->record.copy, c->format, err) < 0)
         return -(int)err->code;
+    if (c->record.is_merged && check_equal(c, err) < 0)
+        return -(int)err->code;
+    /* The record's seal has the modification time, which QEMU's flushes do not make durable. */
+    if (fsync(overlay.fd) < 0)
+        return err_set(err, ERR_IO, "cannot flush %s: %s", c->record.path, strerror(errno));
     if (command_run(argv, NULL, COMMIT_TIMEOUT_MS, said, sizeof said, &status, err) < 0)
         return -(int)err->code;
     if (status != 0)

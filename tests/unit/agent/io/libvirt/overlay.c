@@ -241,6 +241,63 @@ static void overlay_that_was_written_after_its_merge_stays(void **state _unused_
     expect_start_to_be_refused();
 }
 
+/* A power cut during the pivot leaves the mark, and the definition with the overlay. */
+static void cut_power_during_pivot(const char *format, const char *later_write)
+{
+    struct file_record record;
+    struct err err;
+    _cleanup_(freep) char *commit = xasprintf(
+        "chmod 640 disk && qemu-img rebase -u -F %s -b disk " OVERLAY
+        " && qemu-img commit -q -d " OVERLAY " && %s && cp disk old && cp " OVERLAY " new",
+        format, later_write);
+    file_records_open(directory);
+    make_overlay(format, &record);
+    run(commit);
+    record.is_merged = true;
+    assert_ok(file_record_put(&record, &err), &err);
+    file_records_open(directory);
+}
+
+static void expect_both_files_to_stay(void)
+{
+    struct err err;
+    for (int boot = 0; boot < 2; boot++) {
+        assert_err(overlay_prepare_start(NULL, conn, UUID, &err), &err, ERR_CONFLICT,
+                   "may have newer writes");
+        run("cmp disk old && cmp new " OVERLAY);
+        assert_int_equal(ask_gate(overlay, "raw"), -ERR_CONFLICT);
+    }
+}
+
+static void overlay_never_replaces_a_write_after_the_pivot(void **state _unused_)
+{
+    cut_power_during_pivot("raw", "qemu-io -f raw -c 'write -q -P 3 1M 4k' disk");
+    expect_both_files_to_stay();
+}
+
+static void write_before_the_pivot_is_never_dropped(void **state _unused_)
+{
+    cut_power_during_pivot("raw", "qemu-io -c 'write -q -P 3 1M 4k' " OVERLAY);
+    expect_both_files_to_stay();
+}
+
+static void equal_files_are_merged_after_a_pivot(void **state _unused_)
+{
+    struct file_record record;
+    struct err err = {0};
+    int rc;
+    cut_power_during_pivot("qcow2", "true");
+    assert_true(file_record_get(overlay, &record));
+    while ((rc = overlay_offline_commit(&record, "qcow2", &err)) > 0)
+        usleep(1000);
+    assert_ok(rc, &err);
+    run("qemu-img compare -q -F raw disk expected");
+    /* Another power cut can undo the change of the definition, after the VM has used the disk. */
+    assert_ok(file_record_put(&record, &err), &err);
+    assert_int_equal(ask_gate(overlay, "qcow2"), -ERR_CONFLICT);
+    assert_int_equal(ask_gate(disk, NULL), 0);
+}
+
 /* The same state follows if libvirtd dies within the snapshot, and forgets the overlay. */
 static void bypassed_overlay_is_restored_only_on_a_frozen_disk(void **state _unused_)
 {
@@ -298,6 +355,9 @@ int main(void)
         TEST(start_never_bypasses_an_overlay),
         TEST(gate_refuses_only_a_bypass),
         TEST(overlay_that_was_written_after_its_merge_stays),
+        TEST(overlay_never_replaces_a_write_after_the_pivot),
+        TEST(write_before_the_pivot_is_never_dropped),
+        TEST(equal_files_are_merged_after_a_pivot),
         TEST(bypassed_overlay_is_restored_only_on_a_frozen_disk),
         TEST(overlay_with_only_zeros_is_not_blank),
         TEST(only_the_recorded_overlay_is_hidden),
