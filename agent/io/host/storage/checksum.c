@@ -3,17 +3,15 @@
 #include <aio.h>
 #include <endian.h>
 #include <errno.h>
-#include <gnutls/crypto.h>
 #include <sodium.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "proto/base/hash_gmac.h"
 #include "proto/base/util.h"
 
 #define READ_BYTES (16 * CHECKSUM_BLOCK_BYTES)
 #define ALIGNMENT ((size_t)4096) /* of buffers and lengths, for O_DIRECT */
-#define GMAC_NONCE_BYTES 12
-#define GMAC_TAG_BYTES 16
 
 static bool is_zero(const uint8_t *data, size_t length)
 {
@@ -39,37 +37,14 @@ int checksum_make_key(struct checksum_key *ret, struct err *err)
     return 0;
 }
 
-static void gmac_done(gnutls_aead_cipher_hd_t *gmac)
+static void sum_block(struct checksum_block *block, struct hash_gmac *gmac)
 {
-    if (*gmac != NULL)
-        gnutls_aead_cipher_deinit(*gmac);
-}
-
-/* GMAC is GCM without a plaintext. GnuTLS computes it twice as fast as a cipher than as a MAC. */
-static int gmac_init(const struct checksum_key *key, gnutls_aead_cipher_hd_t *ret, struct err *err)
-{
-    const gnutls_datum_t bytes = {(unsigned char *)key->bytes, sizeof key->bytes};
-    gnutls_aead_cipher_hd_t gmac;
-    int rc = gnutls_aead_cipher_init(&gmac, GNUTLS_CIPHER_AES_256_GCM, &bytes);
-    if (rc < 0)
-        return err_set(err, ERR_IO, "cannot initialise AES-GCM: %s", gnutls_strerror(rc));
-    *ret = gmac;
-    return 0;
-}
-
-static void sum_block(struct checksum_block *block, gnutls_aead_cipher_hd_t gmac)
-{
-    static const uint8_t nonce[GMAC_NONCE_BYTES];
-    size_t size = GMAC_TAG_BYTES;
     if (is_zero(block->data, block->length))
         return;
-    if (gmac == NULL) {
+    if (gmac != NULL)
+        hash_gmac_compute(gmac, block->data, block->length, block->sum);
+    else
         crypto_generichash(block->sum, HASH_SIZE, block->data, block->length, NULL, 0);
-        return;
-    }
-    int rc = gnutls_aead_cipher_encrypt(gmac, nonce, sizeof nonce, block->data, block->length,
-                                        GMAC_TAG_BYTES, "", 0, block->sum, &size);
-    REQUIRE(rc == 0 && size == GMAC_TAG_BYTES);
 }
 
 /* Returns the offset of the next block that may hold data. A block device reports no holes. */
@@ -143,7 +118,7 @@ static int chunk_complete(struct chunk *c, int fd, struct err *err)
     return 0;
 }
 
-static bool chunk_visit(const struct chunk *c, gnutls_aead_cipher_hd_t gmac, checksum_visit visit,
+static bool chunk_visit(const struct chunk *c, struct hash_gmac *gmac, checksum_visit visit,
                         void *arg)
 {
     for (size_t at = 0; at < c->length; at += CHECKSUM_BLOCK_BYTES) {
@@ -160,9 +135,10 @@ static bool chunk_visit(const struct chunk *c, gnutls_aead_cipher_hd_t gmac, che
 int checksum_read(int fd, const struct checksum_key *key, uint64_t offset, uint64_t end,
                   checksum_visit visit, void *arg, struct err *err)
 {
-    _cleanup_(gmac_done) gnutls_aead_cipher_hd_t gmac = NULL;
-    if (init_library(err) < 0 || (key != NULL && gmac_init(key, &gmac, err) < 0))
+    if (init_library(err) < 0)
         return -(int)err->code;
+    _cleanup_(hash_gmac_freep) struct hash_gmac *gmac =
+        key != NULL ? hash_gmac_new(key->bytes) : NULL;
     _cleanup_(chunk_done) struct chunk one = {0}, other = {0};
     struct chunk *current = &one, *next = &other;
     chunk_request(current, fd, offset, end);
