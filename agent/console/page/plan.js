@@ -188,7 +188,8 @@ function signature(plan, view, own) {
       one.verdict === 'approve' && one.expires_at && !hasEnded(plan.state) && `; valid until ${time(one.expires_at)}`))),
     h('div', {}, choices),
     fits ? h('p', { class: 'small', id: 'digest' }, choices.length > 0 ? 'You sign this digest' : 'Plan digest', ' (verified by this browser): ', h('code', {}, own))
-      : h('p', { class: 'warning', id: 'forged' }, `Do not sign: the agent reports the digest ${plan.digest}, but the plan on this page has the digest ${own}.`),
+      : plan.definitions_withheld ? h('p', { class: 'small' }, 'A viewer cannot read the new VM’s definition, so this browser cannot verify the plan’s digest.')
+        : h('p', { class: 'warning', id: 'forged' }, `Do not sign: the agent reports the digest ${plan.digest}, but the plan on this page has the digest ${own}.`),
     h('p', { class: 'small' }, 'To check the plan on another host: ', h('code', {}, `skein plan show ${own.slice(0, plan.id.length)}`)))
 }
 

@@ -101,6 +101,7 @@
  * @property {WorkProgress} [plan_progress]
  * @property {{open: boolean, message: string | null, ticket?: string | null, delay?: {until: string, reason: string} | null, later_plans?: boolean, return?: {hosts: string[], plans: number}}} [gate]
  * @property {string[]} [differs]
+ * @property {boolean} [definitions_withheld]
  * @property {string | null} [author]
  * @property {{actions: number, steps: number, duration_ms: number, stopped_vms: number, longest_downtime_ms: number | null, effects: {code: string, message: string}[], warnings: Warning[]}} [impact] absent if the leader is older than 0.8
  * @property {Origin[]} [origins]

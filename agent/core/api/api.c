@@ -268,17 +268,18 @@ enum place {
 static const struct route {
     const char *method, *pattern; /* "*": a plan's id */
     enum place place;
-    api_get *get;     /* GET that cannot fail */
-    api_show *show;   /* any other GET */
-    api_post *post;   /* POST that needs no signature, or GET that waits */
-    bool reads_fleet; /* a task writes the response; the handler must have no side effects */
+    api_get *get;         /* GET that cannot fail */
+    api_show *show;       /* any other GET */
+    api_post *post;       /* POST that needs no signature, or GET that waits */
+    bool reads_fleet;     /* a task writes the response; the handler must have no side effects */
+    bool refuses_viewers; /* checked by the agent that the user has connected to */
 } routes[] = {
     // clang-format off
     {"GET", "/v1/status", HERE, .get = api_status},
     {"GET", "/v1/hosts", HERE, .show = api_show_hosts},
     {"GET", "/v1/vms", BETTER, .show = api_show_vms, .reads_fleet = true},
     {"GET", "/v1/vms/*/places", .place = SHELL},
-    {"GET", "/v1/vms/*/definition", PLANNER, .show = api_show_definition},
+    {"GET", "/v1/vms/*/definition", PLANNER, .show = api_show_definition, .refuses_viewers = true},
     {"GET", "/v1/vms/*/why", PLANNER, .post = api_explain_vm},
     {"GET", "/v1/why", PLANNER, .post = api_explain},
     {"GET", "/v1/obstacles", BETTER, .show = api_show_obstacles, .reads_fleet = true},
@@ -517,6 +518,10 @@ static int dispatch(struct api *api, struct api_context *c, const struct caller 
         if (route->place == SHELL || strcmp(r.method, route->method) != 0 ||
             !matches(route->pattern, r.path, id, sizeof id))
             continue;
+        if (route->refuses_viewers && text_is(r.query, API_READ_ONLY))
+            return err_set(err, ERR_DENIED,
+                           "the response can contain secrets, so this request requires the "
+                           "operator, approver or admin role");
         if (route->post != NULL)
             return route->post(api, c, caller, &r, err);
         if (route->place == HERE)

@@ -453,6 +453,15 @@ static json_t *differences(const struct api_context *c, const struct plan *plan)
     return list;
 }
 
+/* The start of a new VM has that VM's XML, which can contain secrets. */
+static void withhold_definitions(json_t *doc)
+{
+    JSON_EACH (step, json_at(doc, "body.steps"))
+        JSON_EACH (action, json_at(step, "actions"))
+            if (json_object_del(action, "definition") == 0)
+                json_put_flag(doc, "definitions_withheld", true);
+}
+
 int api_show_plan(const struct api_context *c, const struct api_request *r, json_t **ret,
                   struct err *err)
 {
@@ -467,6 +476,8 @@ int api_show_plan(const struct api_context *c, const struct api_request *r, json
         json_object_set_new(o, "gate", gate_json(c, plan));
     if (!plan_state_ended(plan->state) && !plan_state_running(plan->state))
         json_object_set_new(o, "differs", differences(c, plan));
+    if (text_is(r->query, API_READ_ONLY))
+        withhold_definitions(o);
     *ret = o;
     return 0;
 }

@@ -79,6 +79,7 @@ check "a running VM is not started again" wait_until 10 is_refused_with "is not 
 sed 's|<name>.*</name>|<name>twice</name>|' "$SIM_FOLDER/imported.xml" >"$SIM_FOLDER/twice.xml"
 chmod a+r "$SIM_FOLDER/twice.xml"
 check "a start waits for approval" terminal 'skein vm start --xml twice.xml -o json | jq -er .plan >pending'
+new_vm_plan=$(<"$SIM_FOLDER/pending")
 check "a second start of that VM is refused" is_refused_with "already starts VM twice" terminal 'skein vm start --xml twice.xml'
 check "the plan holds the reservation" is_refused_with "holds this reservation" terminal 'skein place --release twice'
 # shellcheck disable=SC2016 # expanded by the terminal
@@ -138,6 +139,13 @@ status_over_https() { # USER ROUTE BODY
 check "a viewer may ask" prints 200 status_over_https viewer placements '{"like": "web1", "reserve_seconds": 0}'
 check "but may not reserve" prints 403 status_over_https viewer placements '{"like": "web1", "reserve_seconds": 1}'
 check "or release" prints 403 status_over_https viewer reservations/release '{"reservation": "web3"}'
+plan_over_https() { # USER: the plan that was to define the VM "twice"
+    "${SKEIN_BUILD:-$REPO/build}/bin/skein" --url "https://$(grep -o '127[0-9.]*:7443' "$cluster/hosts/hv4/agent.conf")" \
+        --tls-ca "$cluster/pki/machines.pem" --tls-cert "$PEOPLE/$1.pem" --tls-key "$PEOPLE/$1.key" plan show -o json "$new_vm_plan"
+}
+check "an approver reads the XML in a new VM's plan" prints "<domain" plan_over_https approver
+check "a viewer reads that plan" prints definitions_withheld plan_over_https viewer
+check "but not its XML" omits "<domain" plan_over_https viewer
 check "an operator may reserve" prints 200 status_over_https operator placements '{"like": "web1", "reserve_seconds": 1}'
 
 # Each host has capacity for two VMs of 24 GiB, and the rule allows one database on each.

@@ -30,6 +30,14 @@ check "TLS 1.2 is refused" eval 'fails asks_as viewer --tls-max 1.2 $API/v1/host
 check "plain HTTP is refused" eval 'fails curl -sSf --max-time 5 "http://$ADDRESS:7443/v1/hosts"'
 check "a viewer reads" eval 'asks_as viewer $API/v1/hosts | jq -e ".hosts | length == 3" >/dev/null'
 check "the planner's answers are handed on" eval 'asks_as viewer $API/v1/plans | jq -e ".plans == []" >/dev/null'
+vm=$(asks_as viewer $API/v1/vms | jq -er '.vms[0].uuid')
+definition_at() { # HOST_NUMBER PERSON
+    asks_as "$2" --resolve "hv$1:7443:${ADDRESS%.1}.$1" "https://hv$1:7443/v1/vms/$vm/definition"
+}
+for n in 1 2 3; do # the leader, and the agents that forward to it
+    check "an operator reads a VM's definition at hv$n" wait_until 30 prints "<domain" definition_at "$n" operator
+    check "but a viewer does not" prints DENIED definition_at "$n" viewer
+done
 check "what a viewer forges is refused" eval '[ "$(asks_as viewer -d "{}" -o /dev/null -w "%{http_code}" $API/v1/freezes)" = 400 ]'
 check "and the audit says whose session it was" eval 'asks_as viewer $API/v1/audit | jq -e "any(.entries[].record; .event == \"approval.refused\" and .guest == \"viewer\")" >/dev/null'
 check "an unknown path has an answer" eval '[ "$(asks_as viewer -o /dev/null -w "%{http_code}" $API/v1/nothing)" = 404 ]'

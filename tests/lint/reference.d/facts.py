@@ -121,7 +121,8 @@ def roles(header: str, root: pathlib.Path, constants: Constants) -> list[str]:
     if len(found) < 30:
         raise SystemExit("reference: facts.py cannot read the rows of command_types.h")
     return ["Every [role](../concepts/users-and-certificates.md#roles), including `viewer`, can read the cluster "
-            "state.\nA command that changes the cluster needs one of the marked roles.",
+            "state.\nOnly the [definitions of VMs](../concepts/security.md#vm-definitions) need another role than `viewer`.\n"
+            "A command that changes the cluster needs one of the marked roles.",
             table(["Command", "`operator`", "`approver`", "`admin`"], sorted(rows + exceptions)),
             "These cases also need the admin role:",
             "\n".join(f"- {case[0].upper()}{case[1:]}" for case in cases)]

@@ -1,4 +1,6 @@
 /* agent_callers.c - the API: its doors, who may come in, and who answers a call. */
+#include <fnmatch.h>
+
 #include "agent/core/api/api.h"
 #include "agent/core/api/invitations.h"
 #include "agent/io/certificates/local_removals.h"
@@ -49,11 +51,16 @@ bool agent_handle_get_snapshot_request(struct agent *a, uint64_t token, const Sk
     return true;
 }
 
-/* Returns the roles that may make a request that is not signed, or 0 if every user may. */
+/* Returns the roles that may make a request that is not signed, or 0 if every user may. For other
+ * users, the core refuses the request, or leaves out what needs these roles. */
 static roles roles_for_unsigned(const char *path)
 {
     if (strcmp(path, "/v1/placements") == 0 || strcmp(path, "/v1/reservations/release") == 0)
         return ROLE_OPERATOR | ROLE_ADMIN;
+    /* A VM's definition can contain secrets, and monitoring servers have the keys of viewers. */
+    if (fnmatch("/v1/vms/*/definition", path, FNM_PATHNAME) == 0 ||
+        fnmatch("/v1/plans/*", path, FNM_PATHNAME) == 0)
+        return ROLE_OPERATOR | ROLE_APPROVER | ROLE_ADMIN;
     return strcmp(path, INVITATIONS_PATH) == 0 ? ROLE_ADMIN : 0;
 }
 

@@ -142,6 +142,42 @@ static void test_hosts_and_vms(void **unused _unused_)
     world_free(w);
 }
 
+static void test_a_viewer_gets_no_stored_definition(void **unused _unused_)
+{
+    static const char *const leaders[] = {"hv1", "hv2"}; /* this agent answers, or would forward */
+    for (size_t i = 0; i < ARRAY_SIZE(leaders); i++) {
+        struct world *w = world_new(leaders[i]);
+        call(w, "GET", "/v1/vms/" UUID "/definition", API_READ_ONLY, NULL);
+        assert_refused(w, 403, "DENIED", "requires the operator, approver or admin role");
+        world_free(w);
+    }
+}
+
+static void test_a_viewer_gets_a_plan_without_its_definition(void **unused _unused_)
+{
+    struct world *w = world_new("hv1");
+    char digest[HASH_HEX_SIZE], path[128];
+    _cleanup_(freep) char *migration_text = body_text("user"), *text = NULL;
+    _cleanup_json_ json_t *body = json_loads(migration_text, 0, NULL);
+    json_t *step = json_array_get(json_object_get(body, "steps"), 0);
+    json_t *action = json_array_get(json_object_get(step, "actions"), 0);
+    json_object_set_new(action, "type", json_string("start"));
+    json_object_set_new(action, "definition", json_string("<cmdline>password=hunter2</cmdline>"));
+    size_t len;
+    struct err err = {0};
+    assert_ok(canon_dump(body, &text, &len, &err), &err);
+    add_plan_with_body(w, text, NULL, digest);
+    snprintf(path, sizeof path, "/v1/plans/%.12s", digest);
+    for (int is_viewer = 0; is_viewer <= 1; is_viewer++) {
+        call(w, "GET", path, is_viewer ? API_READ_ONLY : NULL, NULL);
+        _cleanup_json_ json_t *plan = answered(w, 200);
+        _cleanup_(freep) char *shown = json_dumps(plan, JSON_COMPACT);
+        assert_int_equal(strstr(shown, "hunter2") == NULL, is_viewer);
+        assert_int_equal(json_is_true(json_object_get(plan, "definitions_withheld")), is_viewer);
+    }
+    world_free(w);
+}
+
 static void test_plans(void **unused _unused_)
 {
     struct world *w = world_new("hv1");
@@ -580,6 +616,8 @@ int main(void)
         cmocka_unit_test(test_status_without_planner),
         cmocka_unit_test(test_hosts_and_vms),
         cmocka_unit_test(test_plans),
+        cmocka_unit_test(test_a_viewer_gets_no_stored_definition),
+        cmocka_unit_test(test_a_viewer_gets_a_plan_without_its_definition),
         cmocka_unit_test(test_what_differs),
         cmocka_unit_test(test_a_plan_is_shown_after_its_preview),
         cmocka_unit_test(test_progress_of_a_running_move),
