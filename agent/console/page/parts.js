@@ -142,7 +142,7 @@ export async function previewed(view, command) {
   /** @type {{changed?: boolean | null, warnings?: import('./types.js').Warning[], expected?: string | null, risks?: boolean}} */
   const { changed, warnings = [], expected, risks } = await call('/v1/commands/check', { command, user: view.fleet.rights.user }).catch((error) => {
     if (error.message.endsWith('cannot be checked')) return {}
-    if (error.code === 'CAPACITY' && !command.force && String(command.type).startsWith('rule-')) return { risks: true }
+    if (error.code === 'CAPACITY' && !command.force && /^(rule-|config-set$)/.test(String(command.type))) return { risks: true }
     view.refresh() // a refusal often means that the page is out of date
     throw error
   })

@@ -340,13 +340,13 @@ static int admit_cluster(const struct api_context *c, const struct trust_command
     return 0;
 }
 
-static int admit_settings(const struct api_context *c _unused_, const struct trust_command *t,
+static int admit_settings(const struct api_context *c, const struct trust_command *t,
                           struct call *call, struct err *err)
 {
     call->answer = receipt(t, NULL, NULL);
-    if (settings_check(t, err) < 0)
+    if (settings_check(t, err) < 0 || api_check_setting_urls(t, err) < 0)
         return -(int)err->code;
-    return api_check_setting_urls(t, err);
+    return api_leads(c) ? read_force(c, t, call, err) : 0;
 }
 
 static int admit_alarm(const struct api_context *c, const struct trust_command *t,

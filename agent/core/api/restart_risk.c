@@ -1,7 +1,9 @@
 #include "agent/core/api/restart_risk.h"
 
 #include "agent/core/fleet/reports.h"
+#include "agent/core/orders/tags.h"
 #include "agent/core/planning/planning.h"
+#include "planner/core/model/rule_types.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
 #include "proto/removal.h"
@@ -32,11 +34,15 @@ static json_t *new_restart_request(void)
     return json_pack("{s:s}", "kind", "restart");
 }
 
+static bool is_mandatory(const json_t *rule)
+{
+    return json_is_object(rule) && text_is(text_or(rule, "enforcement", "must"), "must");
+}
+
 /* A preference does not hinder a restart. A rule with a temporary suspension returns by itself. */
 static bool sets_mandatory_rule(const json_t *command)
 {
-    const json_t *rule = json_at(command, "rule");
-    if (!json_is_object(rule) || !text_is(text_or(rule, "enforcement", "must"), "must"))
+    if (!is_mandatory(json_at(command, "rule")))
         return false;
     return json_at(command, "suspend") == NULL || json_at(command, "seconds") != NULL;
 }
@@ -57,32 +63,148 @@ static bool keeps_or_relaxes_rule(const struct api_context *c, const json_t *com
     return rulebook_get_rule_suspension_mode(old, c->step->now.wall) == NULL;
 }
 
-static json_t *describe_rules(const struct api_context *c, const json_t *commands, bool with_forced)
+static bool compares_failure_domains(const json_t *rule)
 {
-    _cleanup_json_ json_t *rules = json_object(), *tags = json_object(), *judged = json_object();
+    static const struct rule_type_info types[] = {
+#define X(name, text, kind, scope, needs) {text, SCOPE_##scope, NEEDS_##needs},
+        RULE_TYPES(X)
+#undef X
+    };
+
+    if (text_at(rule, "scope") != NULL)
+        return json_path_equals(rule, "scope", "failure_domain");
+    for (size_t i = 0; i < ARRAY_SIZE(types); i++)
+        if (json_path_equals(rule, "type", types[i].name))
+            return types[i].scope == SCOPE_DOMAIN;
+    return true;
+}
+
+static bool rule_uses_tag(const json_t *rule, const struct tag_key *tag)
+{
+    if (tag->kind == TAG_HOST) {
+        if (text_is(tag->key, TAG_FAILURE_DOMAIN) && compares_failure_domains(rule))
+            return true;
+        return json_object_get(json_at(rule, "select_hosts"), tag->key) != NULL ||
+               json_list_contains(json_at(rule, "hosts_without_tags"), tag->key);
+    }
+    const char *each = text_of(rule, "each");
+    if (starts_with(each, "tag:") && text_is(each + strlen("tag:"), tag->key))
+        return true;
+    return json_object_get(json_at(rule, "select"), tag->key) != NULL ||
+           json_object_get(json_at(rule, "apart_from"), tag->key) != NULL ||
+           json_list_contains(json_at(rule, "without_tags"), tag->key);
+}
+
+/* Returns false for a tag that is only signed again, and for that of a new or a deleted VM. The
+ * placement of a new VM has its own check. */
+static bool changes_tag(const struct api_context *c, const struct tag_key *tag, const json_t *value)
+{
+    const struct view_host *host;
+    const char *old = tags_get(state_settings(c->state), tag->kind, tag->id, tag->key);
+    if (texts_equal(old, json_string_value(value)))
+        return false;
+    return tag->kind == TAG_HOST || ha_vm(state_ha(c->state), tag->id) != NULL ||
+           view_vm(c->view, tag->id, &host) != NULL;
+}
+
+/* Returns the value from agent.conf or the VM's metadata that the signed tag hides, or NULL. */
+static const char *find_local_value(const struct api_context *c, const struct tag_key *tag)
+{
+    const struct view_host *host;
+    if (tag->kind == TAG_VM) {
+        const Skein__VmDetail *vm = view_vm(c->view, tag->id, &host);
+        return vm != NULL ? tags_get_for_vm(NULL, vm, tag->key) : NULL;
+    }
+    host = view_find(c->view, tag->id);
+    if (host == NULL || host->capability == NULL)
+        return NULL;
+    const Skein__HostCapability *own = host->capability;
+    if (text_is(tag->key, TAG_FAILURE_DOMAIN))
+        return or_empty(own->failure_domain);
+    return tags_get_effective(NULL, TAG_HOST, tag->id, own->tags, own->n_tags, tag->key);
+}
+
+/* Adds the values that the command's tags have afterwards to `tags`, and those that it changes also
+ * to `changed`, unless that is NULL. */
+static void collect_tags(const struct api_context *c, const json_t *command, json_t *tags,
+                         json_t *changed)
+{
+    JSON_EACH_MEMBER (setting, value, json_at(command, "values")) {
+        struct tag_key tag;
+        if (!tag_setting_parse(setting, &tag))
+            continue;
+        const char *after =
+            json_is_null(value) ? find_local_value(c, &tag) : json_string_value(value);
+        json_object_set_new(tags, setting, json_pack("s?", after));
+        if (changed != NULL && changes_tag(c, &tag, value))
+            json_put_flag(changed, setting, true);
+    }
+}
+
+static bool rule_uses_any_tag(const json_t *rule, const json_t *tags)
+{
+    JSON_EACH_MEMBER (setting, value, tags) {
+        struct tag_key tag;
+        if (tag_setting_parse(setting, &tag) && rule_uses_tag(rule, &tag))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the stored mandatory rules that use one of the tags, by their names. `replaced` has the
+ * rules that change together with the tags, with null for those that end. */
+static json_t *find_rules_using(const struct api_context *c, const json_t *tags,
+                                const json_t *replaced)
+{
+    json_t *found = json_object();
+    Skein__Rule *const *rules;
+    size_t n = json_object_size(tags) > 0 ? rulebook_rules(state_rulebook(c->state), &rules) : 0;
+    for (size_t i = 0; i < n; i++) {
+        const Skein__Rule *r = rules[i];
+        if (r->suspended_to != NULL && !r->has_suspended_until_ms)
+            continue;
+        _cleanup_json_ json_t *rule = json_loadb((const char *)r->rule.data, r->rule.len, 0, NULL);
+        if (json_is_null(json_object_get(replaced, text_of(rule, "name"))))
+            continue;
+        if (is_mandatory(rule) && rule_uses_any_tag(rule, tags))
+            json_object_set(found, text_of(rule, "name"), rule);
+    }
+    return found;
+}
+
+static json_t *describe_rules_and_tags(const struct api_context *c, const json_t *commands,
+                                       bool with_forced)
+{
+    _cleanup_json_ json_t *rules = json_object(), *tags = json_object();
+    _cleanup_json_ json_t *judged_rules = json_object(), *judged_tags = json_object();
     JSON_EACH (command, commands) {
         const char *type = text_of(command, "type");
         const char *name = text_or(command, "rule.name", text_of(command, "rule"));
-        JSON_EACH_MEMBER (key, value, json_at(command, "values"))
-            if (starts_with(key, SETTINGS_TAG_PREFIX))
-                json_object_set(tags, key, value);
+        bool is_accepted = json_path_is_true(command, "force") && !with_forced;
+        collect_tags(c, command, tags, is_accepted ? NULL : judged_tags);
         if (!starts_with(type, "rule-"))
             continue;
-        json_object_del(judged, name);
+        json_object_del(judged_rules, name);
         if (!sets_mandatory_rule(command)) {
             json_object_set_new(rules, name, json_null());
             continue;
         }
         json_object_set(rules, name, json_at(command, "rule"));
-        bool is_accepted = json_path_is_true(command, "force") && !with_forced;
         if (!is_accepted && !keeps_or_relaxes_rule(c, command))
-            json_put_flag(judged, name, true);
+            json_put_flag(judged_rules, name, true);
     }
-    if (json_object_size(judged) == 0 || !has_protected_vms(c->state))
+    _cleanup_json_ json_t *affected = find_rules_using(c, judged_tags, rules);
+    size_t n_judged = json_object_size(judged_rules);
+    if (n_judged + json_object_size(affected) == 0 || !has_protected_vms(c->state))
         return NULL;
-    return new_change(json_object_size(judged) == 1 ? "with this rule" : "with these rules",
+    const char *phrase = "after this change of tags";
+    if (n_judged > 0)
+        phrase = n_judged == 1 ? "with this rule" : "with these rules";
+    /* Both simulations name the affected rules, because those may be suspended for a while. */
+    json_object_update_missing(rules, affected);
+    return new_change(phrase,
                       json_pack("{s:s, s:O, s:O}", "kind", "restart", "rules", rules, "tags", tags),
-                      new_restart_request());
+                      json_pack("{s:s, s:O}", "kind", "restart", "rules", affected));
 }
 
 bool restart_risk_is_removal(const json_t *command)
@@ -115,7 +237,7 @@ json_t *restart_risk_describe_commands(const struct api_context *c, const json_t
 {
     const json_t *first = json_array_get(commands, 0); /* a removal is never part of a batch */
     if (!restart_risk_is_removal(first))
-        return describe_rules(c, commands, with_forced);
+        return describe_rules_and_tags(c, commands, with_forced);
     return with_forced || !json_path_is_true(first, "force") ? describe_removal(c, first) : NULL;
 }
 

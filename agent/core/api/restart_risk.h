@@ -11,9 +11,9 @@
 
 #include "agent/core/api/api_priv.h"
 
-/* Describes the effect of valid commands that are applied together: their mandatory rules with the
- * tags that they set, or the removal of a host. Commands with "force" count only if `with_forced`.
- */
+/* Describes the effect of valid commands that are applied together: their mandatory rules, their
+ * changes of tags that a mandatory rule uses, or the removal of a host. Commands with "force" count
+ * only if `with_forced`. */
 json_t *restart_risk_describe_commands(const struct api_context *c, const json_t *commands,
                                        bool with_forced);
 /* vms is a list in the snapshot's format, and each has a "name" and its "host". */

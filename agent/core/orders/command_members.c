@@ -330,13 +330,13 @@ MEMBERS(rule_members,
 
 #define RULE OBJECT("rule", "The placement rule, of at most 8 KiB.", REQUIRED, .members = rule_members)
 
-#define RULE_FORCE FLAG("force", "Continue even if protected VMs could then not be restarted.")
+#define RESTART_FORCE FLAG("force", "Continue even if protected VMs could then not be restarted.")
 
-MEMBERS(rule_add_members, RULE, RULE_FORCE);
+MEMBERS(rule_add_members, RULE, RESTART_FORCE);
 
 MEMBERS(rule_set_members,
     RULE,
-    RULE_FORCE,
+    RESTART_FORCE,
     EXPECTED,
     TEXT("suspend", "Suspend the rule, or make it a preference.", .choices = "off should"),
     COUNT("seconds", RULEBOOK_SUSPEND_MAX_S, "With suspend: its duration (default: no end)."));
@@ -431,6 +431,7 @@ MEMBERS(alarm_acknowledge_members,
             .max = ADMIN_WITH_MAX, .members = acknowledged_alarm_members));
 
 MEMBERS(config_set_members,
+    RESTART_FORCE,
     EXPECTED,
     OBJECT("values", "A string for each key, or null to remove it. A tag has the key tag.host.NAME/KEY "
            "or tag.vm.UUID/KEY. All other keys require the admin role.", REQUIRED,

@@ -113,26 +113,26 @@ static int check_order_removal(const struct comparison *c, const json_t *command
 }
 
 /* The leader judges the rules together with the tags, by which they may select VMs and hosts. With
- * `force`, marks the rules' steps so that it accepts them. */
+ * `force`, marks these steps so that it accepts them. */
 static int check_restarts(const struct cli *cli, const json_t *steps, bool force, struct err *err)
 {
-    _cleanup_json_ json_t *batch = json_array(), *rule = NULL, *preview = NULL;
+    _cleanup_json_ json_t *batch = json_array(), *first = NULL, *preview = NULL;
     JSON_EACH (step, steps) {
         json_t *command = json_at(step, "command");
-        if (json_at(command, "rule") != NULL || json_integer_at_path(step, "kind") == CONFIG_TAG)
+        bool is_tag = json_integer_at_path(step, "kind") == CONFIG_TAG;
+        if (json_at(command, "rule") != NULL || is_tag)
             json_array_append(batch, command);
-        if (!json_is_object(json_at(command, "rule")))
+        if (!json_is_object(json_at(command, "rule")) && !is_tag)
             continue;
-        if (rule == NULL)
-            rule = json_copy(command);
-        _cleanup_(freep) char *route = force_prepare(cli, "/v1/rules", command, force);
-        json_put_string(step, "route", route);
+        if (first == NULL)
+            first = json_copy(command);
+        force_prepare_step(cli, step, force);
     }
-    if (rule == NULL || json_dumpb(batch, NULL, 0, JSON_COMPACT) > PREVIEW_BYTES)
+    if (first == NULL || json_dumpb(batch, NULL, 0, JSON_COMPACT) > PREVIEW_BYTES)
         return 0;
     if (force)
-        json_put_flag(rule, "force", true);
-    if (command_check(cli, NULL, rule, batch, &preview, err) < 0 && !force)
+        json_put_flag(first, "force", true);
+    if (command_check(cli, NULL, first, batch, &preview, err) < 0 && !force)
         return -(int)err->code;
     JSON_EACH (warning, json_at(preview, "warnings"))
         if (json_path_equals(warning, "code", "no-restart"))

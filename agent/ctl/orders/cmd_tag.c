@@ -7,6 +7,7 @@
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/tag_catalog.h"
 #include "agent/ctl/orders/cmd_cluster.h"
+#include "agent/ctl/orders/force.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/tag_key.h"
@@ -158,6 +159,12 @@ static int find_subjects(const struct cli *cli, const char *kind, struct tag_cat
 
 /* ---- changes ---- */
 
+struct tag_args {
+    struct sign_args sign;
+    const char *removals[CLI_MANY_MAX + 1];
+    bool prune, force;
+};
+
 static int check_removal(const json_t *row, const json_t *subject, const char *key, struct err *err)
 {
     const char *name = text_or(subject, "name", "?");
@@ -173,15 +180,16 @@ static int check_removal(const json_t *row, const json_t *subject, const char *k
 }
 
 /* Signs and sends the values. Returns 1 if a tag has changed. */
-static int send_changes(const struct cli *cli, const struct sign_args *sign, json_t *values,
+static int send_changes(const struct cli *cli, const struct tag_args *a, json_t *values,
                         struct err *err)
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
     _cleanup_json_ json_t *all = json_array(), *changing = json_array();
-    if (sign_open(cli, sign, &signer, err) < 0)
+    if (sign_open(cli, &a->sign, &signer, err) < 0)
         return -(int)err->code;
     batch_add_values(all, values);
     JSON_EACH (step, all) {
+        force_prepare_step(cli, step, a->force);
         int rc = command_preview(cli, signer, json_at(step, "command"), err);
         if (rc < 0)
             return rc;
@@ -193,7 +201,7 @@ static int send_changes(const struct cli *cli, const struct sign_args *sign, jso
     return json_array_size(changing) > 0;
 }
 
-static int change_tags(const struct cli *cli, const struct sign_args *sign, const json_t *rows,
+static int change_tags(const struct cli *cli, const struct tag_args *a, const json_t *rows,
                        const json_t *subjects, json_t *changes, struct err *err)
 {
     _cleanup_json_ json_t *values = json_object();
@@ -211,12 +219,12 @@ static int change_tags(const struct cli *cli, const struct sign_args *sign, cons
             json_object_set(values, setting, value);
         }
     }
-    return send_changes(cli, sign, values, err);
+    return send_changes(cli, a, values, err);
 }
 
 /* Removes the signed tags of VMs that are neither in the inventory nor on a host. Returns the exit
  * status. */
-static int prune_tags(const struct cli *cli, const struct sign_args *sign, struct err *err)
+static int prune_tags(const struct cli *cli, const struct tag_args *a, struct err *err)
 {
     _cleanup_(tag_catalog_done) struct tag_catalog catalog = {0};
     _cleanup_json_ json_t *values = json_object(), *removed = json_array();
@@ -242,19 +250,13 @@ static int prune_tags(const struct cli *cli, const struct sign_args *sign, struc
         text_tidy_json(&removed);
         table_print_all(stdout, columns, ARRAY_SIZE(columns), removed, false);
     }
-    int rc = sign_prompt_for_confirmation(cli, sign, "Remove the tags of the deleted VMs?");
+    int rc = sign_prompt_for_confirmation(cli, &a->sign, "Remove the tags of the deleted VMs?");
     if (rc != 0)
         return rc;
-    if (send_changes(cli, sign, values, err) < 0)
+    if (send_changes(cli, a, values, err) < 0)
         return cli_failed(err);
     return cli_print_result(cli, result, "The tags are removed.\n");
 }
-
-struct tag_args {
-    struct sign_args sign;
-    const char *removals[CLI_MANY_MAX + 1];
-    bool prune;
-};
 
 static int run(struct cli *cli, struct tag_args *a, const char *kind, struct err *err)
 {
@@ -277,7 +279,7 @@ static int run(struct cli *cli, struct tag_args *a, const char *kind, struct err
     bool removes = a->removals[0] != NULL;
     if (removes && tag_catalog_add_signed(cli, &catalog, subjects, err) < 0)
         return cli_failed(err);
-    int rc = changing ? change_tags(cli, &a->sign, catalog.rows, subjects, changes, err) : 0;
+    int rc = changing ? change_tags(cli, a, catalog.rows, subjects, changes, err) : 0;
     if (rc < 0)
         return cli_failed(err);
     /* A removal can uncover a local tag with the same key. */
@@ -296,7 +298,10 @@ static int run(struct cli *cli, struct tag_args *a, const char *kind, struct err
     "The list also has the tags from agent.conf and from VM metadata. A tag that you set with\n"   \
     "this command replaces such a tag with the same key.\n\n"
 #define TAG_OPTIONS(a)                                                                             \
-    OPTION("--remove KEY", (a).removals, "remove this tag (repeatable)"), SIGNING_OPTIONS((a).sign)
+    OPTION("--remove KEY", (a).removals, "remove this tag (repeatable)"),                          \
+        OPTION("--force", (a).force,                                                               \
+               "continue even if protected VMs could then not be restarted"),                      \
+        SIGNING_OPTIONS((a).sign)
 
 CLI_COMMAND(cmd_vm_tag, struct tag_args, a,
             (.name = "vm tag", .formats = CLI_JSON, .max = OPERANDS_MAX),
@@ -312,7 +317,7 @@ CLI_COMMAND(cmd_vm_tag, struct tag_args, a,
         return run(cli, &a, "vm/", err);
     if (cli->n_operands > 0 || a.removals[0] != NULL)
         return cli_usage(cli, "--prune cannot be used with VMs, tags or --remove");
-    return sign_check(cli, &a.sign) != 0 ? 2 : prune_tags(cli, &a.sign, err);
+    return sign_check(cli, &a.sign) != 0 ? 2 : prune_tags(cli, &a, err);
 }
 
 CLI_COMMAND(cmd_host_tag, struct tag_args, a,

@@ -7,5 +7,7 @@
 /* If `force` is set, adds that member to the unsigned command. Returns the path to which the
  * command must be sent; the caller frees it. */
 char *force_prepare(const struct cli *cli, const char *route, json_t *command, bool force);
+/* The same for a step of batch.h. */
+void force_prepare_step(const struct cli *cli, json_t *step, bool force);
 
 #endif

@@ -45,6 +45,14 @@ apply_rule() { # HOSTS: a file whose rule allows db only on the hosts that the s
 }
 check "and from a file" prints "with this rule, db cannot be restarted" fails apply_rule hv3
 check "whose tags count" apply_rule hv1 hv2 hv3
+check "a tag that the rule does not use is set" admin host tag --yes hv1 hv2 colour=red
+check "the removal of the rule's tag is refused" prints "after this change of tags, db cannot be restarted if hv3 fails" \
+    fails said admin host tag --yes hv1 hv2 --remove licensed
+unlicense() { jq -n '{tags: {hosts: {hv1: {licensed: "no"}, hv2: {licensed: "no"}}}}' | said admin config apply --yes "$@" -f -; }
+check "and so is a file that changes it" prints "add --force" fails unlicense
+check "unless it is forced" prints "warning: after this change of tags, db cannot" unlicense --force
+check "a tag that ends the risk needs no force" admin host tag --yes hv1 hv2 licensed=yes
+check "a forced tag warns" prints "after this change of tags, db cannot" said admin host tag --force --yes hv1 hv2 --remove licensed
 check "that rule is removed" admin rule remove --yes licence
 check "a removal names the VMs that lose their reserve" prints "after this removal, db cannot be restarted" \
     said skein host remove --dry-run --force --directory "$PEOPLE/../pki" hv2

@@ -171,6 +171,83 @@ static void harmless_rules_need_no_worker(void **state _unused_)
     }
 }
 
+#define TAG(subject, key, value)                                                                   \
+    "\"type\":\"config-set\",\"values\":{\"tag." subject "/" key "\":" value "}"
+#define ROLE_TAG TAG("vm." UUID, "role", "\"db\"")
+
+static struct world *cluster_with_rule(const char *fields)
+{
+    struct world *w = cluster_with_ha(true);
+    _cleanup_(freep) char *command =
+        xasprintf("\"type\":\"rule-add\",\"force\":true,\"rule\":{\"name\":\"r\",%s}", fields);
+    post_and_wait(w, "/v1/rules", NULL, command);
+    commit_proposal(w);
+    return w;
+}
+
+#define APART "\"type\":\"anti-affinity\","
+#define RUN_ON "\"type\":\"run-on\"," SELECT ","
+#define GPU_TAG TAG("host.hv2", "gpu", "\"no\"")
+#define DOMAIN_TAG TAG("host.hv2", "failure_domain", "\"a\"")
+
+static void only_tags_of_mandatory_rules_need_the_worker(void **state _unused_)
+{
+    static const struct {
+        const char *rule, *command;
+        bool is_judged;
+    } cases[] = {
+        {APART SELECT, ROLE_TAG, true},
+        {APART "\"without_tags\":[\"role\"]", ROLE_TAG, true},
+        {APART "\"each\":\"tag:role\"", ROLE_TAG, true},
+        {"\"type\":\"separate\",\"select\":{\"a\":\"b\"},\"apart_from\":{\"role\":\"db\"}",
+         ROLE_TAG, true},
+        {RUN_ON "\"select_hosts\":{\"gpu\":\"yes\"}", GPU_TAG, true},
+        {RUN_ON "\"hosts_without_tags\":[\"gpu\"]", GPU_TAG, true},
+        {APART SELECT ",\"scope\":\"failure_domain\"", DOMAIN_TAG, true},
+        {"\"type\":\"spread\",\"minimum\":2," SELECT, DOMAIN_TAG, true},
+        {APART SELECT, DOMAIN_TAG, false},
+        {APART SELECT ",\"enforcement\":\"should\"", ROLE_TAG, false},
+        {APART SELECT, ROLE_TAG ",\"force\":true", false},
+        {APART SELECT, TAG("vm." UUID, "colour", "\"red\""), false},
+        {APART SELECT, TAG("host.hv2", "role", "\"db\""), false},
+        {APART SELECT, TAG("vm." SILENT_UUID, "role", "\"db\""), false}, /* a new VM */
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct world *w = cluster_with_rule(cases[i].rule);
+        post_and_wait(w, "/v1/config", NULL, cases[i].command);
+        if (cases[i].is_judged)
+            assert_refused(w, 503, "UNAVAILABLE", UNKNOWN_RISK " after this change of tags");
+        else
+            assert_non_null(find_effect(w, EFFECT_PROPOSE));
+        world_free(w);
+    }
+}
+
+/* As when another user takes the tag over. */
+static void a_tag_that_is_signed_again_needs_no_worker(void **state _unused_)
+{
+    struct world *w = cluster_with_rule(APART SELECT);
+    post_and_wait(w, "/v1/config", NULL, ROLE_TAG ",\"force\":true");
+    commit_proposal(w);
+    post_and_wait(w, "/v1/config", NULL, TAG("vm." UUID, "role", "null"));
+    assert_refused(w, 503, "UNAVAILABLE", UNKNOWN_RISK);
+    post_and_wait(w, "/v1/config", NULL, ROLE_TAG);
+    assert_non_null(find_effect(w, EFFECT_PROPOSE));
+    world_free(w);
+}
+
+static void a_query_forces_a_tag_during_the_upgrade(void **state _unused_)
+{
+    struct world *w = cluster_with_rule(APART SELECT);
+    test_set_cluster_version(w->state, CLUSTER_VERSION_0_7);
+    post_and_wait(w, "/v1/config", NULL, ROLE_TAG ",\"force\":true");
+    assert_null(find_effect(w, EFFECT_PROPOSE));
+    post_and_wait(w, "/v1/config", "force=1", ROLE_TAG);
+    assert_non_null(find_effect(w, EFFECT_PROPOSE));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -182,6 +259,9 @@ int main(void)
         cmocka_unit_test(the_preview_has_the_same_verdict),
         cmocka_unit_test(a_query_forces_a_rule_during_the_upgrade),
         cmocka_unit_test(harmless_rules_need_no_worker),
+        cmocka_unit_test(only_tags_of_mandatory_rules_need_the_worker),
+        cmocka_unit_test(a_tag_that_is_signed_again_needs_no_worker),
+        cmocka_unit_test(a_query_forces_a_tag_during_the_upgrade),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
