@@ -119,7 +119,7 @@ static const char *find_local_value(const struct api_context *c, const struct ta
     if (host == NULL || host->capability == NULL)
         return NULL;
     const Skein__HostCapability *own = host->capability;
-    if (text_is(tag->key, TAG_FAILURE_DOMAIN))
+    if (text_is(tag->key, TAG_FAILURE_DOMAIN)) /* a preview reads "" as no failure domain */
         return or_empty(own->failure_domain);
     return tags_get_effective(NULL, TAG_HOST, tag->id, own->tags, own->n_tags, tag->key);
 }

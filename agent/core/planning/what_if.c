@@ -121,7 +121,7 @@ static void assume_tag(struct fleet_model *fleet, const char *setting, const cha
     if (host != NULL)
         replace_tag(fleet, &host->tags, tag.key, value);
     if (host != NULL && value != NULL && text_is(tag.key, TAG_FAILURE_DOMAIN))
-        host->failure_domain = fleet_copy_text(fleet, value);
+        host->failure_domain = value[0] != '\0' ? fleet_copy_text(fleet, value) : NULL;
 }
 
 int planning_apply_what_if_changes(struct fleet_model *fleet, const struct plan_request *request,

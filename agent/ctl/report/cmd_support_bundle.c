@@ -314,8 +314,8 @@ CLI_COMMAND(
     "host's audit records, status and doctor findings; the logs of the agent, libvirtd and QEMU;\n"
     "and a partly filled post-mortem template. The name of each host-specific file starts with\n"
     "the host's name.\n\n"
-    "The bundle contains VM names. It holds nothing that is secret from users who can read the\n"
-    "plan.\n\n",
+    "The bundle contains VM names. A new VM's XML in the plan, and the command line in a QEMU\n"
+    "log, can contain that VM's secrets, so review them before you share the bundle.\n\n",
     OPTION("--ssh", a.others, "also collect the files from the plan's other hosts through ssh"),
     OPTION("--to DIRECTORY", a.to,
            "the output directory (default: skein-support or skein-PLAN); without\n"

@@ -157,7 +157,7 @@ static void test_a_viewer_gets_a_plan_without_its_definition(void **unused _unus
 {
     struct world *w = world_new("hv1");
     char digest[HASH_HEX_SIZE], path[128];
-    _cleanup_(freep) char *migration_text = body_text("user"), *text = NULL;
+    _cleanup_(freep) char *migration_text = body_text("safety"), *text = NULL;
     _cleanup_json_ json_t *body = json_loads(migration_text, 0, NULL);
     json_t *step = json_array_get(json_object_get(body, "steps"), 0);
     json_t *action = json_array_get(json_object_get(step, "actions"), 0);
