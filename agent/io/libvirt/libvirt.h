@@ -250,7 +250,7 @@ int libvirt_reject_host_privileged_xml(virConnectPtr conn, const char *vm, const
 int libvirt_gate(struct hypervisor *hv, const struct hv_job *job, struct err *err);
 /* The VM has left with its disks. Lets the start gate refuse a new VM of its name. */
 void libvirt_guard_departed_name(struct libvirt *lv, const struct hv_move *move);
-/* The move has recorded an overlay. Lets the start gate refuse a start without it. */
+/* Loads the start gate, so that it refuses a start without an overlay that the move records. */
 void libvirt_guard_overlays(struct libvirt *lv, const struct hv_move *move);
 int libvirt_autostart(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_discard(struct hypervisor *hv, const char *uuid, struct err *err);

@@ -486,7 +486,7 @@ int overlay_end_move(struct libvirt *lv, const struct hv_move *move, struct err 
         if (close_record(lv, r->path, err) < 0)
             return -(int)err->code;
     }
-    if (file_records_has_overlay(NULL)) /* other moves may have delayed libvirt's reload */
+    if (file_records_has_overlay(NULL)) /* retries a gate that has failed to load */
         libvirt_guard_overlays(lv, move);
     return 0;
 }
