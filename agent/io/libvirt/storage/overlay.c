@@ -392,6 +392,19 @@ static bool was_deleted(virConnectPtr conn, const struct file_record *record)
     return pool != NULL && pool->fault == NULL;
 }
 
+/* The guest writes to the disk alone, as after a pivot. Without the mark, its shutdown would leave
+ * a VM on an overlay, whose commit would replace those writes. Always returns an error. */
+static int note_outdated(struct file_record *record, struct err *err)
+{
+    if (!may_have_pivoted(record)) {
+        record->is_merged = true;
+        record->version[0] = '\0';
+        if (file_record_put(record, err) < 0)
+            return -(int)err->code;
+    }
+    return err_set(err, ERR_CONFLICT, "only the VM's persistent definition names it");
+}
+
 /* Returns 0 if the overlay is gone, and 1 if it is being merged. An error says why it remains. */
 static int take_step(virConnectPtr conn, const char *path, struct err *err)
 {
@@ -409,7 +422,7 @@ static int take_step(virConnectPtr conn, const char *path, struct err *err)
         return -(int)err->code;
     const struct disk_chain *chain = find_user(&o.live, path);
     if (chain == NULL && find_user(&o.persistent, path) != NULL)
-        return err_set(err, ERR_CONFLICT, "only the VM's persistent definition names it");
+        return note_outdated(&record, err);
     const struct disk_chain *bypass = chain == NULL ? find_bypass(&o, &record) : NULL;
     if (bypass != NULL)
         return overlay_offline_restore(o.dom, &record, bypass->layers[0].format, err) < 0

@@ -281,6 +281,27 @@ static void write_before_the_pivot_is_never_dropped(void **state _unused_)
     expect_both_files_to_stay();
 }
 
+static void overlay_of_only_the_definition_is_not_merged(void **state _unused_)
+{
+    struct file_record record;
+    struct err err;
+    struct libvirt lv = {.lock = PTHREAD_MUTEX_INITIALIZER};
+    Skein__HostCapability *cap = codec_new_message(&skein__host_capability__descriptor);
+    file_records_open(directory);
+    assert_int_equal(virDomainCreate(dom), 0);
+    make_overlay("raw", &record);
+    record.in_progress = false;
+    assert_ok(file_record_put(&record, &err), &err);
+    run("chmod 640 disk && qemu-io -f raw -c 'write -q -P 3 1M 4k' disk && cp disk old");
+
+    overlay_scan(&(struct libvirt_call){.lv = &lv, .conn = conn}, cap);
+    assert_int_equal(cap->n_unresponsive, 1);
+    assert_non_null(strstr(cap->unresponsive[0]->message, "only the VM's persistent definition"));
+    skein__host_capability__free_unpacked(cap, NULL);
+    assert_int_equal(virDomainDestroy(dom), 0);
+    expect_both_files_to_stay();
+}
+
 static void equal_files_are_merged_after_a_pivot(void **state _unused_)
 {
     struct file_record record;
@@ -357,6 +378,7 @@ int main(void)
         TEST(overlay_that_was_written_after_its_merge_stays),
         TEST(overlay_never_replaces_a_write_after_the_pivot),
         TEST(write_before_the_pivot_is_never_dropped),
+        TEST(overlay_of_only_the_definition_is_not_merged),
         TEST(equal_files_are_merged_after_a_pivot),
         TEST(bypassed_overlay_is_restored_only_on_a_frozen_disk),
         TEST(overlay_with_only_zeros_is_not_blank),
