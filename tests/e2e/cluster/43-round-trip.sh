@@ -63,7 +63,7 @@ check "once" config diff more.yaml
 check "all are exported" config export --bmcs first/
 check "without the password" exits 1 grep -r lab-secret first
 check "a module is a file again" diff -r a/lib first/lib
-check "the export applies to the target" in_target config apply --yes --prune first
+check "the export applies to the target" in_target config apply --yes --force --prune first
 check "which exports it" in_target config export --bmcs second/
 check "identically" diff -r first second
 sed -i s/lab-secret/old/ devices/target/hv2/hv3.conf

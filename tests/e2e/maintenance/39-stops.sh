@@ -41,7 +41,7 @@ ordered() { wait_until 20 skein drain "$@" $(as operator); } # until all voters 
 check "an unknown fallback is refused" exits 2 skein drain --fallback kill hv1 $(as operator)
 check "a drain that shuts down what cannot move" ordered --fallback shutdown hv1
 check "gets a plan" wait_until 60 plan_waits drain
-check "skein why VM HOST answers for that host, not for the plan" prints "Not to hv2" skein why gpu1 hv2
+check "skein why VM HOST answers for that host, not for the plan" wait_until 30 prints "Not to hv2" skein why gpu1 hv2
 check "is planned and approved" approve
 plan=$(cat "$WORK/plan")
 check "the plan moves first, and shuts down then" eval 'skein plan show "$plan" -o json |

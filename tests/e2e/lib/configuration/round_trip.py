@@ -184,6 +184,8 @@ class Generator:
                 command[name] = self.draw_member(name, member)
             elif known.get(name) is not None:
                 command[name] = known[name]
+        if "force" in schema["properties"]:
+            command["force"] = True  # random rules and tags can leave a protected VM without a host for a restart
         answer = self.cluster.post(route, command)
         # A random command can conflict with the state, but must be well-formed.
         code = answer.get("error", {}).get("code")
@@ -206,7 +208,7 @@ def main() -> None:
         assert b"s3cret" not in exported["skein.yaml"]
         source.run("config", "diff", "--prune", f"source{seed}")
         before = target.count_commands()
-        assert target.run("config", "apply", "--yes", "--prune", f"source{seed}")["changed"]
+        assert target.run("config", "apply", "--yes", "--force", "--prune", f"source{seed}")["changed"]
         assert target.export(f"target{seed}") == exported
         for wanted, found in zip(source.observe(), target.observe()):
             assert wanted == found, (wanted, found)
