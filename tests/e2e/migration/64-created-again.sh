@@ -37,7 +37,7 @@ check "a second VM of its name is refused" is_refused_with "is now on hv2" creat
 check "other VMs start" create other
 
 # Prints a definition with the UUID of the VM on hv2.
-twin() { definition "$1" "" | sed "s|</name>|&<uuid>$(virsh_on hv2 domuuid "$1" | head -n 1)</uuid>|"; }
+twin() { definition "$1" "" | sed "s|</name>|&<uuid>$(virsh_on hv2 domuuid "$1" | sed -n 1p)</uuid>|"; }
 is_recorded() { skein_on hv1 ha status -o json | jq -e --arg is "$*" 'any(.vms[]; "\(.name) \(.availability) \(.host)" == $is)'; }
 wait_until 30 is_recorded web stopped hv2
 twin web | virsh_on hv1 define /dev/stdin >/dev/null

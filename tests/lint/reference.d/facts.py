@@ -121,7 +121,8 @@ def roles(header: str, root: pathlib.Path, constants: Constants) -> list[str]:
     if len(found) < 30:
         raise SystemExit("reference: facts.py cannot read the rows of command_types.h")
     return ["Every [role](../concepts/users-and-certificates.md#roles), including `viewer`, can read the cluster "
-            "state.\nOnly the [definitions of VMs](../concepts/security.md#vm-definitions) need another role than `viewer`.\n"
+            "state.\nOnly the [definitions of VMs](../concepts/security.md#vm-definitions) need another role "
+            "than `viewer`.\n"
             "A command that changes the cluster needs one of the marked roles.",
             table(["Command", "`operator`", "`approver`", "`admin`"], sorted(rows + exceptions)),
             "These cases also need the admin role:",
