@@ -34,8 +34,8 @@ int undo_settle(struct undo *u, struct err *err);
 
 /* Returns true for another program's file that an admin has edited since the setup. */
 bool undo_keeps_edits(const char *path, const json_t *note);
-/* Every file as it was, except that those keep their edits (settings_revert()). All files that
- * others changed since are copied to the folder aside; *ret_kept is how many. */
+/* Restores every file, except that a file for which undo_keeps_edits() is true only passes through
+ * settings_revert(). Copies each edited file to the directory `aside`; *ret_kept is how many. */
 int undo_files(const struct undo *u, const char *aside, unsigned *ret_kept, struct err *err);
 /* Nothing is left to be undone. */
 int undo_forget(const struct undo *u, struct err *err);
