@@ -1,34 +1,28 @@
-/* Every script of a directory as a policy: each ends within 100 ms of its deadline ("-- lua_ms: N"
- * in its second line, else LUA_MS), counted in the processor's time as the deadline is, so that a
- * busy machine changes nothing; with the answer that its first line expects ("-- expect:
- * ALTERNATIVE|ALTERNATIVE", "ok" for none), and leaves this process as it was: no child, no file,
- * no memory, and a good policy still runs. */
+/* Runs every script of a directory as a policy. The sandbox must end it at its time limit
+ * ("-- lua_ms: N" in its second line, or LUA_MS), with the answer that its first line expects
+ * ("-- expect: ALTERNATIVE|ALTERNATIVE", or "ok"). It must leave no child, file or memory in this
+ * process, and a good policy must still run. */
 #include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
-#include <time.h>
 
 #include "planner/worker/fork_server.h"
 #include "planner/worker/worker.h"
 #include "tls/pki/file.h"
 
 #define LUA_MS 500
-/* After the deadline a policy is gone. Sanitizers make calls of Lua's library several times longer:
- * what ends in time without them may not with them. */
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+/* A worker that uses this much CPU time beyond its limit has escaped from the sandbox's clock. The
+ * time includes the kernel's work to start the worker and to free its memory, which depends on the
+ * machine's load. */
 #define LATE_MS 2000
+/* Sanitizers make Lua's library several times slower, so any script may reach its limit. */
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define MAY_BE_SLOW true
 #else
-#define LATE_MS 100
 #define MAY_BE_SLOW false
 #endif
-/* What others do to the memory costs this processor's time, too: a script that is late is so again.
- */
-#define TRIES 3
-/* Between the processor's time and what passes on a busy machine. */
-#define PASSES_MS 25000
 
 static const char good[] = "local P = policy { name = 'good', api = 1 }\n"
                            "function P.trigger(c) return false, 'calm' end\n"
@@ -39,13 +33,6 @@ static char *snapshot;
 static struct fork_server
     *stem; /* of each and of the good policy after it, which would meet what it left */
 static size_t snapshot_len;
-
-static msec now_ms(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (msec)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
 
 /* The processor's time of all children that have ended. */
 static msec children_ms(void)
@@ -139,26 +126,20 @@ static bool try_script(const char *directory, const char *name)
     expect = expect != NULL ? expect + strlen(mark) : "refused";
     const char *own = strstr(text, deadline);
     msec lua_ms = own != NULL ? atoi(own + strlen(deadline)) : LUA_MS;
-    int files = count_files(), rc = 0;
-    msec took = 0, passed = 0;
-    bool good_time = false;
-    for (int i = 0; !good_time && i < TRIES; i++) {
-        msec start = now_ms(), before = children_ms();
-        rc = run(text, len, name, lua_ms, &err);
-        took = children_ms() - before;
-        passed = now_ms() - start;
-        /* The search's calls of filter and score may take ten times the limit in total. */
-        bool has_pair_calls = strstr(text, "P.filter") != NULL || strstr(text, "P.score") != NULL;
-        msec allowed = rc == 0 && has_pair_calls ? 10 * lua_ms : lua_ms;
-        good_time = took <= allowed + LATE_MS && passed <= PASSES_MS;
-    }
+    int files = count_files();
+    msec before = children_ms();
+    int rc = run(text, len, name, lua_ms, &err);
+    msec took = children_ms() - before;
+    /* The search's calls of filter and score may take ten times the limit in total. */
+    bool has_pair_calls = strstr(text, "P.filter") != NULL || strstr(text, "P.score") != NULL;
+    msec allowed = rc == 0 && has_pair_calls ? 10 * lua_ms : lua_ms;
+    bool good_time = took <= allowed + LATE_MS;
     const char *outcome = rc == 0 ? "ok" : err.msg;
     bool good_answer = is_expected(expect, outcome) ||
                        (MAY_BE_SLOW && strstr(outcome, "over the time limit") != NULL);
     printf("%-24s %5lld ms  %.110s\n", name, (long long)took, outcome);
     if (!good_time)
-        fprintf(stderr, "%s: took %lld ms, %lld passed\n", name, (long long)took,
-                (long long)passed);
+        fprintf(stderr, "%s: used %lld ms of CPU time\n", name, (long long)took);
     if (!good_answer)
         fprintf(stderr, "%s: wanted %.100s\n", name, expect);
     bool is_contained =

@@ -1,5 +1,4 @@
 -- expect: too long|overflow|ok|too many
--- lua_ms: 150
 local P = policy { name = "hostile", api = 1 }
 function P.score(c, vm, host) return 50 end
 

@@ -87,7 +87,7 @@ static void a_loop_ends_at_its_deadline(void **state)
     msec start = now_ms();
     assert_err(worker_run(&req, &r, &err), &err, ERR_POLICY,
                "p.lua:2: over the time limit of 200 ms");
-    assert_true(now_ms() - start < 5000); /* the machine may be busy: tests/lua/hostile measures */
+    assert_true(now_ms() - start < 5000); /* the machine may be busy */
     no_children_are_left();
 }
 
@@ -154,7 +154,7 @@ static void the_whole_run_is_limited_too(void **state)
     struct err err = {0};
     msec start = now_ms();
     assert_err(worker_run(&req, &r, &err), &err, ERR_POLICY, "it ran longer than 150 ms");
-    assert_true(now_ms() - start < 5000); /* the machine may be busy: tests/lua/hostile measures */
+    assert_true(now_ms() - start < 5000); /* the machine may be busy */
 }
 
 static void bad_snapshots_and_policies_are_told_apart(void **state)
