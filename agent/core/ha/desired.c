@@ -193,6 +193,21 @@ static void follow_shutdown(Skein__VmRecord *vm, const Skein__VmReport *report, 
         desired_set(vm, desired_make(DESIRED(OFF), DECIDED_BY(HOST), vm->host), now);
 }
 
+void desired_note_stop(Skein__VmRecord *vm, struct ha_time now)
+{
+    /* A stop that Skein has asked for keeps its cause. */
+    if (vm->desired->target == DESIRED(RUNNING) && !vm->desired->keeps_cause)
+        desired_set(vm, desired_make(DESIRED(OFF), DECIDED_BY(HOST), vm->host), now);
+}
+
+/* Returns true if a holder runs the VM in spite of desired_note_stop(). */
+static bool runs_after_stop(const Skein__VmRecord *vm, const Skein__VmReport *report)
+{
+    if (vm->state != HA_RECORD(RUNNING) || !has_presence(report, HA_PRESENCE(RUNS)))
+        return false;
+    return vm->desired->target == DESIRED(OFF) && vm->desired->source == DECIDED_BY(HOST);
+}
+
 static void follow_failure(Skein__VmRecord *vm, Skein__RecordState before, struct ha_time now)
 {
     Skein__DesiredState *desired = vm->desired;
@@ -233,7 +248,7 @@ void desired_follow_state(Skein__VmRecord *vm, Skein__RecordState before,
     }
     if (vm->desired->target == DESIRED(RUNNING) && has_presence(report, HA_PRESENCE(RUNS)))
         vm->desired->has_keeps_cause = vm->desired->keeps_cause = 0;
-    if (vm->state == before)
+    if (vm->state == before && !runs_after_stop(vm, report))
         notice_failed_start(vm, now);
     else if (vm->state == HA_RECORD(RUNNING))
         follow_start(vm, report, now);

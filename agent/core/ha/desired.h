@@ -71,6 +71,9 @@ void desired_follow_state(Skein__VmRecord *vm, Skein__RecordState before,
 void desired_note_start(Skein__VmRecord *vm, Skein__DesiredState next,
                         const Skein__VmReport *report, struct ha_time now);
 
+/* The VM has stopped on its host, but is recorded as running until its other holders are gone. */
+void desired_note_stop(Skein__VmRecord *vm, struct ha_time now);
+
 /* Skein no longer starts the VM, if it is this policy that has stopped it. */
 void desired_make_stop_final(Skein__VmRecord *vm, const char *policy, struct ha_time now);
 

@@ -277,6 +277,32 @@ static bool runs_on_any_holder(const Skein__VmRecord *vm)
     return false;
 }
 
+/* The VM was shut down or destroyed on its own host, so it has not migrated. Another holder may
+ * still have a process, and stays. If it runs the VM after all, it reports that again. */
+static void report_ended(Skein__VmRecord *vm, const char *host, struct ha_time now)
+{
+    ha_drop_holder(vm, host);
+    if (vm->n_holders == 0) {
+        ha_set_state(vm, HA_RECORD(STOPPED), now.at);
+        return;
+    }
+    ha_doubt_holders(vm);
+    desired_note_stop(vm, now);
+}
+
+static bool has_ended_on_own_host(const Skein__VmRecord *vm, const char *host,
+                                  const Skein__VmReport *r, struct ha_time now)
+{
+    if (!r->ended_here || !now.keeps_desired || !text_is(vm->host, host))
+        return false;
+    if (ha_holder(vm, host) == NULL)
+        return false;
+    /* The proof of the other holder's loss can overtake this report. */
+    if (vm->state == HA_RECORD(INTERRUPTED))
+        return vm->n_holders == 1;
+    return vm->state == HA_RECORD(RUNNING);
+}
+
 static void report_inactive(struct ha *ha, Skein__VmRecord *vm, const char *host,
                             const Skein__VmReport *r, struct ha_time now)
 {
@@ -443,7 +469,10 @@ static void apply_report(struct ha *ha, const char *host, uint64_t boot, const S
             notice_reboot(ha, vm, host, boot, now.at);
         if (!absent)
             report_found(vm, host, now);
-        report_inactive(ha, vm, host, r, now);
+        if (has_ended_on_own_host(vm, host, r, now))
+            report_ended(vm, host, now);
+        else
+            report_inactive(ha, vm, host, r, now);
     }
     if (absent && report_gone(ha, vm, host, before, r, now)) {
         /* Only a VM that was not running can have moved to another host instead. */

@@ -475,8 +475,10 @@ void reporter_tick(struct reporter *r, struct step *s)
 {
     if (r->request != 0 && s->now.mono >= r->request_deadline)
         retry_later(r, s, "the leader did not answer in time");
-    if (r->dirty && r->synced != NULL)
+    if (r->dirty && r->synced != NULL) {
+        reporter_ends_ask(r, s);
         reporter_vms_read(r, s);
+    }
     if (r->request != 0 || s->now.mono < reporter_deadline(r))
         return;
     struct claim *claim = waiting_claim(r);

@@ -7,6 +7,13 @@
 #include "planner/core/model/model.h"
 #include "proto/codec.h"
 
+/* What is known about the end of a VM's last run on this host. */
+enum run_end {
+    END_UNKNOWN, /* it may have migrated */
+    END_UNASKED, /* it ran when it was last active, so the hypervisor's reason will tell */
+    END_HERE,    /* it was shut down or destroyed */
+};
+
 /* A VM that is on this host, or that has disappeared and still has a record. */
 struct local_vm {
     char uuid[UUID_SIZE];
@@ -29,6 +36,8 @@ struct local_vm {
     bool is_leaving;   /* by a migration, when it was last listed */
     bool was_deleted;  /* this agent has seen it disappear, and not by a migration */
     msec gone_at;      /* mono: when it disappeared */
+    enum run_end end;
+    uint64_t end_job; /* of HV_LOOK; 0: none */
 
     bool recorded_as_running;
     uint64_t down_since_ms; /* of the last interruption in the VM's record */
@@ -109,5 +118,14 @@ void reporter_vms_free(struct reporter *r);
 uint64_t reporter_digest(const ProtobufCMessage *message);
 /* The result borrows from both arguments. */
 Skein__WrittenDisks reporter_describe_disks(const struct reporter *r, const struct disk_keys *keys);
+
+/* ---- reporter_ends.c ---- */
+
+/* Call this once the VM's presence has been updated. */
+void reporter_ends_observe(struct local_vm *vm, const Skein__VmDetail *observed);
+/* Returns true while the VM's report must wait for the reason of its end. `record` may be NULL. */
+bool reporter_ends_is_pending(const struct local_vm *vm, const Skein__VmRecord *record);
+void reporter_ends_ask(struct reporter *r, struct step *s);
+void reporter_ends_take(struct reporter *r, const struct hv_result *result);
 
 #endif

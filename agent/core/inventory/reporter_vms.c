@@ -161,6 +161,7 @@ static void take_vm(struct reporter *r, const Skein__VmDetail *observed,
     vm->fault = fault_of(observed);
     vm->is_leaving = observed->leaving;
     vm->was_deleted = false;
+    reporter_ends_observe(vm, observed);
     if (observed->state == SKEIN__VM_STATE__VM_STOPPED)
         vm->was_seen_off = true;
     if (!observed->pending)
@@ -288,11 +289,13 @@ static void take_definition(struct reporter *r, struct step *s, const struct hv_
 
 void reporter_hv(struct reporter *r, struct step *s, const struct hv_result *result)
 {
-    if (result->job != r->job)
-        return;
-    r->job = 0;
+    if (result->job == r->job) {
+        r->job = 0;
+        take_definition(r, s, result);
+    } else {
+        reporter_ends_take(r, result);
+    }
     r->dirty = true;
-    take_definition(r, s, result);
     reporter_tick(r, s);
 }
 
@@ -567,7 +570,7 @@ static void report_present(struct reporter *r, const struct step *s, struct loca
     Skein__VmReport report = SKEIN__VM_REPORT__INIT;
     if (is_in_doubt(r, s, vm, record) || (!is_active(vm->presence) && is_claimed(r, vm->uuid)))
         return;
-    if (is_late_copy(r, s->conf->host, vm))
+    if (is_late_copy(r, s->conf->host, vm) || reporter_ends_is_pending(vm, record))
         return;
     if (is_active(vm->presence))
         vm->may_be_late = false;
@@ -580,6 +583,8 @@ static void report_present(struct reporter *r, const struct step *s, struct loca
     CODEC_SET(&report, memory_mib, vm->detail->memory_mib);
     if (vm->presence == HA_PRESENCE(RUNS))
         describe_start(vm, &report);
+    if (vm->presence == HA_PRESENCE(STOPPED) && vm->end == END_HERE)
+        CODEC_SET(&report, ended_here, 1);
     /* Descriptions wait until all definitions are read, so that they share a statement. */
     bool described = r->job == 0 && *definition_bytes < STATEMENT_DEFINITION_BYTES &&
                      describe(r, s, vm, record, &report);
@@ -625,9 +630,11 @@ static void report_absent(struct reporter *r, const struct step *s, const Skein_
         return;
     const struct local_vm *vm = reporter_vms_find(r, record->uuid);
     Skein__VmReport report = SKEIN__VM_REPORT__INIT;
-    if (awaits_destination(s, vm, record))
+    if (awaits_destination(s, vm, record) || (vm != NULL && reporter_ends_is_pending(vm, record)))
         return;
     report.uuid = record->uuid;
+    if (vm != NULL && vm->end == END_HERE)
+        CODEC_SET(&report, ended_here, 1);
     if (vm == NULL || !vm->was_deleted)
         CODEC_SET(&report, unexplained, 1);
     CODEC_SET(&report, presence, vm != NULL ? vm->presence : HA_PRESENCE(ABSENT));

@@ -7,6 +7,7 @@
 #include "agent/io/host/storage/copy_proof.h"
 #include "agent/io/host/storage/file_records.h"
 #include "agent/io/libvirt/migration/handover.h"
+#include "agent/io/libvirt/observe/observer.h"
 #include "agent/io/libvirt/storage/disks_proof.h"
 #include "agent/io/libvirt/vm/definition.h"
 #include "proto/base/clock.h"
@@ -216,11 +217,23 @@ static enum libvirt_event classify_lifecycle(int event, int detail)
     }
 }
 
+static void note_stop(struct libvirt *lv, virDomainPtr dom, int event, int detail)
+{
+    char uuid[VIR_UUID_STRING_BUFLEN];
+    bool is_stopped =
+        event == VIR_DOMAIN_EVENT_STOPPED && (detail == VIR_DOMAIN_EVENT_STOPPED_SHUTDOWN ||
+                                              detail == VIR_DOMAIN_EVENT_STOPPED_DESTROYED);
+    if (virDomainGetUUIDString(dom, uuid) == 0)
+        observer_note_stop(lv->observer, uuid, is_stopped);
+}
+
 static int on_lifecycle(virConnectPtr conn _unused_, virDomainPtr dom, int event, int detail,
                         void *arg)
 {
     if (event == VIR_DOMAIN_EVENT_SUSPENDED && detail == VIR_DOMAIN_EVENT_SUSPENDED_MIGRATED)
         note_pause(arg, dom);
+    if (event == VIR_DOMAIN_EVENT_STARTED || event == VIR_DOMAIN_EVENT_STOPPED)
+        note_stop(arg, dom, event, detail);
     domain_news(arg, dom, classify_lifecycle(event, detail));
     return 0;
 }
@@ -579,6 +592,16 @@ static void lv_close(struct hypervisor *hv)
     libvirt_unref(lv);
 }
 
+/* For a VM that has been deleted, only the events tell how its last run ended. */
+static int lv_look(struct hypervisor *hv, const char *uuid, struct hv_seen *ret, struct err *err)
+{
+    if (libvirt_look(hv, uuid, ret, err) < 0)
+        return -(int)err->code;
+    if (!ret->present && observer_was_stopped(((struct libvirt *)hv)->observer, uuid))
+        snprintf(ret->reason, sizeof ret->reason, "%s", HV_REASON_SHUT_DOWN);
+    return 0;
+}
+
 const struct hypervisor_ops hypervisor_libvirt_ops = {
     .scheme = "libvirt",
     .open = lv_open,
@@ -586,7 +609,7 @@ const struct hypervisor_ops hypervisor_libvirt_ops = {
     .watch = lv_watch,
     .reset = lv_reset,
     .observe = libvirt_observe,
-    .look = libvirt_look,
+    .look = lv_look,
     .look_remote = libvirt_look_remote,
     .precheck = libvirt_precheck,
     .examine = libvirt_examine,

@@ -36,6 +36,7 @@ void observer_free(struct observer *o)
     observe_host_done(o);
     free(o->events);
     texts_free(o->terminated, o->n_terminated);
+    texts_free(o->stopped, o->n_stopped);
     pthread_cond_destroy(&o->idle);
     pthread_mutex_destroy(&o->lock);
     free(o);
@@ -66,12 +67,36 @@ bool observer_was_terminated(const struct observer *o, const char *uuid)
     return was_terminated;
 }
 
+void observer_note_stop(struct observer *o, const char *uuid, bool is_stopped)
+{
+    pthread_mutex_lock(&o->lock);
+    size_t at = texts_index_n(o->stopped, o->n_stopped, uuid);
+    if (is_stopped)
+        strings_add(&o->stopped, &o->n_stopped, uuid);
+    else if (at < o->n_stopped)
+        strings_remove(o->stopped, &o->n_stopped, at);
+    if (o->n_stopped > TERMINATED_MAX)
+        strings_remove(o->stopped, &o->n_stopped, 0);
+    pthread_mutex_unlock(&o->lock);
+}
+
+bool observer_was_stopped(struct observer *o, const char *uuid)
+{
+    pthread_mutex_lock(&o->lock);
+    bool was_stopped = texts_contain_n(o->stopped, o->n_stopped, uuid);
+    pthread_mutex_unlock(&o->lock);
+    return was_stopped;
+}
+
 void libvirt_note_event(struct libvirt *lv, const char *uuid, enum libvirt_event kind)
 {
     struct observer *o = lv->observer;
     pthread_mutex_lock(&o->lock);
     if (uuid != NULL)
         note_termination(o, uuid, kind);
+    /* A domain may have started and left again while the events were lost. */
+    while (uuid == NULL && o->n_stopped > 0)
+        strings_remove(o->stopped, &o->n_stopped, o->n_stopped - 1);
     if (uuid == NULL || o->n_events == EVENTS_MAX) {
         o->has_lost_events = true;
     } else {

@@ -104,6 +104,9 @@ struct observer {
      * for them, and only the event tells the difference. */
     char **terminated;
     size_t n_terminated;
+    /* Likewise for a shutdown or virsh destroy. libvirt forgets the reason of a deleted domain. */
+    char **stopped;
+    size_t n_stopped;
 
     struct libvirt *lv; /* owns the observer */
     uint64_t round;     /* counts the observations */
@@ -144,6 +147,9 @@ struct observer {
 
 /* Returns true if a signal has ended the domain's last run. */
 bool observer_was_terminated(const struct observer *o, const char *uuid);
+/* Records from any thread whether the domain's last run has been shut down or destroyed. */
+void observer_note_stop(struct observer *o, const char *uuid, bool is_stopped);
+bool observer_was_stopped(struct observer *o, const char *uuid);
 /* Returns the monotonic time until which to wait for a query that has just been started. */
 msec observer_wait_until(const struct observer *o, msec timeout);
 /* Returns true if a step that began at `began` and has this budget may do more work. */

@@ -7,6 +7,7 @@
 
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/ha/deleted.h"
+#include "agent/core/ha/desired.h"
 #include "agent/core/ha/failures.h"
 #include "agent/core/ha/protection.h"
 #include "agent/core/ha/single_copy.h"
@@ -33,6 +34,7 @@ struct fixture {
     struct ha_rules rules;      /* in force if now points to them */
     Skein__VmFault fault;       /* of the next report */
     Skein__WrittenDisks *disks; /* of the next report */
+    bool ended_here;            /* of the next report */
     struct err err;
 };
 
@@ -105,6 +107,7 @@ static void report_vm(struct fixture *f, const char *host, const char *uuid,
     r.name = (char *)(f->name != NULL ? f->name : "db1");
     r.presence = presence;
     r.fault = f->fault;
+    r.ended_here = f->ended_here;
     r.disks = f->disks;
     r.obstacle = (char *)f->obstacle;
     r.protect = protect;
@@ -409,6 +412,66 @@ static void a_shutdown_before_a_migration_keeps_the_protection(void **arg)
     report(f, "hv1", HA_PRESENCE(STOPPED));
     report(f, "hv2", HA_PRESENCE(ABSENT));
     assert_stopped_on(f, "hv1");
+}
+
+/* db1 gets a desired state, and begins to migrate to hv2. */
+static void begin_migration(struct fixture *f)
+{
+    report(f, "hv1", HA_PRESENCE(ABSENT));
+    f->now.keeps_desired = true;
+    report(f, "hv1", HA_PRESENCE(RUNS));
+    assert_ok(claim(f, "hv2", HA_CLAIM(INCOMING)), &f->err);
+}
+
+static void end_on_source(struct fixture *f, Skein__VmPresence presence)
+{
+    f->ended_here = true;
+    report(f, "hv1", presence);
+    f->ended_here = false;
+}
+
+static void a_stop_on_the_source_outlasts_the_loss_of_the_destination(void **arg)
+{
+    struct fixture *f = *arg;
+    begin_migration(f);
+    end_on_source(f, HA_PRESENCE(STOPPED));
+    assert_err(claim(f, "hv1", HA_CLAIM(START)), &f->err, ERR_CONFLICT, "may be running on hv2");
+    fence(f, "hv2");
+    assert_stopped_on(f, "hv1");
+    assert_int_equal(db1(f)->desired->target, DESIRED(OFF));
+    assert_ok(claim(f, "hv1", HA_CLAIM(START)), &f->err);
+}
+
+static void a_deletion_on_the_source_outlasts_the_loss_of_the_destination(void **arg)
+{
+    struct fixture *f = *arg;
+    begin_migration(f);
+    end_on_source(f, HA_PRESENCE(ABSENT));
+    fence(f, "hv2");
+    assert_stopped_on(f, "hv1");
+    report(f, "hv2", HA_PRESENCE(ABSENT));
+    report(f, "hv1", HA_PRESENCE(ABSENT));
+    assert_null(db1(f));
+}
+
+static void the_report_of_a_stop_can_follow_the_proof(void **arg)
+{
+    struct fixture *f = *arg;
+    begin_migration(f);
+    fence(f, "hv2");
+    end_on_source(f, HA_PRESENCE(STOPPED));
+    assert_stopped_on(f, "hv1");
+    assert_int_equal(db1(f)->desired->target, DESIRED(OFF));
+}
+
+static void a_vm_that_runs_in_spite_of_a_stop_is_restarted(void **arg)
+{
+    struct fixture *f = *arg;
+    begin_migration(f);
+    end_on_source(f, HA_PRESENCE(STOPPED));
+    report(f, "hv2", HA_PRESENCE(RUNS));
+    fence(f, "hv2");
+    assert_ok(check_restart(f), &f->err);
 }
 
 static void a_shutdown_after_a_migration_keeps_the_protection(void **arg)
@@ -1114,6 +1177,10 @@ int main(void)
         TEST(a_returning_host_cannot_start_its_old_definition),
         TEST(the_destination_dies_before_it_reports),
         TEST(the_source_survives_a_migration),
+        TEST(a_stop_on_the_source_outlasts_the_loss_of_the_destination),
+        TEST(a_deletion_on_the_source_outlasts_the_loss_of_the_destination),
+        TEST(the_report_of_a_stop_can_follow_the_proof),
+        TEST(a_vm_that_runs_in_spite_of_a_stop_is_restarted),
         TEST(a_stopped_vm_cannot_arrive),
         TEST(a_shutdown_before_a_migration_keeps_the_protection),
         TEST(a_shutdown_after_a_migration_keeps_the_protection),

@@ -1,6 +1,9 @@
 /* Which VMs a host reports as protected while the selection of high availability changes, and which
- * it holds back after a boot. The test plays the leader and the hypervisor of one reporter. */
+ * it holds back after a boot, and how it reports the end of a VM that has a second holder. The test
+ * plays the leader and the hypervisor of one reporter. */
 #include "tests/lib/test.h"
+
+#include <stdio.h>
 
 #include "agent/core/ha/protection.h"
 #include "agent/core/inventory/reporter.h"
@@ -44,6 +47,10 @@ struct fixture {
     struct reporter *reporter;
     const char *tag; /* of db1, as its host knows it */
     uint64_t local_disk_mib;
+    Skein__VmState state;
+    bool is_deleted;
+    const char *reason; /* for that state */
+    bool ended_here;    /* in the last report */
     struct err err;
 };
 
@@ -62,6 +69,13 @@ static void read_definition(struct fixture *f, uint64_t job)
                 &(struct hv_result){.kind = HV_DEFINITION, .job = job, .definition = &definition});
 }
 
+static void look(struct fixture *f, uint64_t job)
+{
+    struct hv_result result = {.kind = HV_LOOK, .job = job};
+    snprintf(result.seen.reason, sizeof result.seen.reason, "%s", f->reason);
+    reporter_hv(f->reporter, &f->step, &result);
+}
+
 static void answer_request(struct fixture *f, const struct effect *sent)
 {
     Skein__Frame *frame = skein__frame__unpack(NULL, sent->len, sent->data);
@@ -74,6 +88,7 @@ static void answer_request(struct fixture *f, const struct effect *sent)
         assert_ok(
             ha_apply_statement(f->ha, "hv1", (Skein__HostStatement *)m, next_entry(f), &f->err),
             &f->err);
+        f->ended_here = ((Skein__HostStatement *)m)->vms[0]->ended_here;
     }
     Skein__Reply reply = SKEIN__REPLY__INIT;
     CODEC_SET(&reply, id, frame->request->id);
@@ -89,7 +104,9 @@ static void perform(struct fixture *f)
 {
     for (size_t i = 0; i < f->out.n; i++) {
         const struct effect effect = f->out.items[i];
-        if (effect.kind == EFFECT_JOB)
+        if (effect.kind == EFFECT_JOB && f->reason != NULL)
+            look(f, effect.token);
+        else if (effect.kind == EFFECT_JOB)
             read_definition(f, effect.token);
         else if (effect.kind == EFFECT_SEND)
             answer_request(f, &effect);
@@ -110,7 +127,7 @@ static void observe(struct fixture *f)
     tag.value = (char *)"yes";
     vm.uuid = (char *)DB1;
     vm.name = (char *)"db1";
-    CODEC_SET(&vm, state, SKEIN__VM_STATE__VM_RUNNING);
+    CODEC_SET(&vm, state, f->state);
     CODEC_SET(&vm, local_disk_mib, f->local_disk_mib);
     vm.tags = tags;
     vm.n_tags = 1;
@@ -119,7 +136,7 @@ static void observe(struct fixture *f)
     CODEC_SET(&summary, sequence, ++f->observations);
     detail.summary = &summary;
     detail.vms = vms;
-    detail.n_vms = 1;
+    detail.n_vms = f->is_deleted ? 0 : 1;
     reporter_observation_begins(f->reporter);
     view_detail(f->view, &detail, f->step.now, true);
     reporter_observed(f->reporter, &f->step);
@@ -167,6 +184,7 @@ static int set_up(void **ret)
     f->ha = ha_new();
     f->reporter = reporter_new(f->view);
     f->tag = "gold";
+    f->state = SKEIN__VM_STATE__VM_RUNNING;
     reporter_leader(f->reporter, "hv2");
     select_tag(f, "gold");
     assert_in_range(time_until(f, true, 30 * SECOND), 1, 30 * SECOND);
@@ -250,6 +268,54 @@ static void a_copy_with_its_own_disks_does_not_take_the_record(void **arg)
     assert_non_null(reporter_next_late_copy(f->reporter, "hv1", &(size_t){0}));
 }
 
+static void begin_migration(struct fixture *f)
+{
+    Skein__VmClaim claim = {.uuid = (char *)DB1, .kind = HA_CLAIM(INCOMING)};
+    const Skein__HostStatement statement = {
+        .sequence = 1, .claims = (Skein__VmClaim *[]){&claim}, .n_claims = 1};
+    assert_ok(ha_apply_statement(f->ha, "hv2", &statement, next_entry(f), &f->err), &f->err);
+    reporter_revision(f->reporter, f->index);
+    time_until(f, false, 9 * SECOND);
+}
+
+static bool reports_end_here(struct fixture *f, const char *reason)
+{
+    f->state = SKEIN__VM_STATE__VM_STOPPED;
+    f->reason = reason;
+    time_until(f, false, 9 * SECOND);
+    assert_null(ha_holder(ha_vm(f->ha, DB1), "hv1"));
+    return f->ended_here;
+}
+
+static void a_shutdown_during_a_migration_has_ended_here(void **arg)
+{
+    begin_migration(*arg);
+    assert_true(reports_end_here(*arg, HV_REASON_SHUT_DOWN));
+}
+
+static void a_deletion_during_a_migration_has_ended_here(void **arg)
+{
+    struct fixture *f = *arg;
+    begin_migration(f);
+    f->is_deleted = true;
+    assert_true(reports_end_here(f, HV_REASON_DESTROYED));
+}
+
+static void a_migrated_vm_has_not_ended_here(void **arg)
+{
+    begin_migration(*arg);
+    assert_false(reports_end_here(*arg, HV_REASON_MIGRATED));
+}
+
+static void the_removal_of_a_paused_copy_is_no_end(void **arg)
+{
+    struct fixture *f = *arg;
+    begin_migration(f);
+    f->state = SKEIN__VM_STATE__VM_PAUSED;
+    time_until(f, false, 9 * SECOND);
+    assert_false(reports_end_here(f, HV_REASON_DESTROYED));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -260,6 +326,10 @@ int main(void)
         TEST(removing_the_new_tag_ends_the_protection_at_once),
         TEST(a_new_selection_does_not_protect_an_unselected_vm),
         TEST(a_copy_with_its_own_disks_does_not_take_the_record),
+        TEST(a_shutdown_during_a_migration_has_ended_here),
+        TEST(a_deletion_during_a_migration_has_ended_here),
+        TEST(a_migrated_vm_has_not_ended_here),
+        TEST(the_removal_of_a_paused_copy_is_no_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -359,6 +359,30 @@ static void events_bring_changes(void **state)
     virConnectClose(other);
 }
 
+static void a_look_tells_that_a_deleted_vm_was_stopped(void **state _unused_)
+{
+    static const char uuid[] = "00000000-0000-4000-8000-000000000003";
+    struct hypervisor *hv = open_uri("libvirt:test:///default");
+    struct hv_result r = call(hv, HV_OBSERVE, "");
+    hv_result_done(&r);
+    virConnectPtr other = virConnectOpen("test:///default");
+    virDomainPtr dom = virDomainCreateXML(
+        other,
+        "<domain type='test'><name>brief</name><uuid>00000000-0000-4000-8000-000000000003</uuid>"
+        "<memory unit='MiB'>44</memory><os><type>hvm</type></os></domain>",
+        0);
+    assert_int_equal(virDomainDestroy(dom), 0);
+    /* The event arrives in another thread. */
+    for (int i = 0; i < 3000 && call(hv, HV_LOOK, uuid).seen.reason[0] == '\0'; i++)
+        nanosleep(&(struct timespec){.tv_nsec = 10000000}, NULL);
+    r = call(hv, HV_LOOK, uuid);
+    assert_false(r.seen.present);
+    assert_string_equal(r.seen.reason, HV_REASON_SHUT_DOWN);
+    hypervisor_close(hv);
+    virDomainFree(dom);
+    virConnectClose(other);
+}
+
 static void *observe_often(void *arg)
 {
     for (int i = 0; i < 20; i++) {
@@ -401,6 +425,7 @@ int main(void)
         cmocka_unit_test(names_never_become_uris),
         cmocka_unit_test(absent_libvirt_is_unavailable),
         cmocka_unit_test(events_bring_changes),
+        cmocka_unit_test(a_look_tells_that_a_deleted_vm_was_stopped),
         cmocka_unit_test(threads_may_call_at_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
