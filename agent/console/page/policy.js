@@ -40,6 +40,12 @@ export async function setMode(view, policy, mode) {
   return setLevel(view, policy, mode, await call('/v1/previews', versionRequest(policy.name, stored?.digest, {})))
 }
 
+/** Like setMode() for the level auto, with changed parameters. @param {View} view @param {Shown} policy @param {Record<string, unknown>} params */
+export async function makeAutomatic(view, policy, params) {
+  const stored = policy.active ?? policy.shadow ?? policy.retired
+  return setLevel(view, policy, 'auto', await call('/v1/previews', versionRequest(policy.name, stored?.digest, params)))
+}
+
 /** A time-limited standing order cannot be carried over to another version. @param {Shown} policy */
 function levelToKeep({ mode = 'manual', automation, active }) {
   if (mode === 'auto' && automation?.expires_at) return 'on'

@@ -7,8 +7,9 @@ import { checkbox, choice, DURATIONS, field, form, submitButton } from './forms.
 import { holdsCard, readHolds } from './holds.js'
 import { card, orderButton, signed, signedBy, table } from './parts.js'
 import { limitsInWords } from './policies.js'
-import { powerCard, savingCard } from './power.js'
+import { powerCard } from './power.js'
 import { rollCard, startRollCard } from './roll.js'
+import { savingCard } from './saving.js'
 
 /** @typedef {import('./types.js').View} View @typedef {{person: string, reason: string, since: string}} Order */
 

@@ -17,6 +17,7 @@
 #include "agent/core/api/obstacles.h"
 #include "agent/core/api/peer_query.h"
 #include "agent/core/api/power.h"
+#include "agent/core/api/power_preview.h"
 #include "agent/core/api/progress.h"
 #include "agent/core/api/selection.h"
 #include "agent/core/api/site_waves.h"
@@ -299,6 +300,7 @@ static const struct route {
     {"GET", "/v1/fence", PLANNER, .show = api_show_fence},
     {"GET", "/v1/bmcs", PLANNER, .get = api_show_bmcs},
     {"GET", "/v1/power", PLANNER, .show = api_show_power, .reads_fleet = true},
+    {"POST", "/v1/power/preview", PLANNER, .post = api_preview_power_saving},
     {"GET", "/v1/maintenance", PLANNER, .get = api_show_maintenance},
     {"GET", "/v1/progress", PLANNER, .show = api_show_progress},
     {"GET", "/v1/roll", PLANNER, .get = api_show_roll},
@@ -655,6 +657,7 @@ static bool is_repeatable(const Skein__ApiCall *call)
     return strcmp(call->method, "GET") == 0 || strcmp(call->path, "/v1/placements") == 0 ||
            strcmp(call->path, "/v1/previews") == 0 || strcmp(call->path, "/v1/roots") == 0 ||
            strcmp(call->path, "/v1/commands/check") == 0 ||
+           strcmp(call->path, "/v1/power/preview") == 0 ||
            starts_with(call->path, INVITATIONS_PATH);
 }
 

@@ -10,14 +10,19 @@
 #include "proto/json_read.h"
 #include "proto/wake_test.h"
 
-/* Only skein power enable restores the host and its VMs after the drain of a wake test. */
-static json_t *find_unfinished_test(const struct state *state, const char *host)
+bool api_wake_test_is_unfinished(const struct state *state, const char *host)
 {
     const Skein__HostAdmin *order = admin_host(state_admin(state), host);
     if (order == NULL || order->vote == NULL ||
         !starts_with(or_empty(order->vote->reason), WAKE_TEST_DRAIN_REASON))
-        return NULL;
-    if (order->state == SKEIN__HOST_STATE__HOST_UP && order->n_departures == 0)
+        return false;
+    return order->state != SKEIN__HOST_STATE__HOST_UP || order->n_departures > 0;
+}
+
+/* Only a user restores the host and its VMs after the drain of a wake test. */
+static json_t *find_unfinished_test(const struct state *state, const char *host)
+{
+    if (!api_wake_test_is_unfinished(state, host))
         return NULL;
     return awake_reason_advise(awake_reason_new(AWAKE_UNTESTED, "its wake test has not finished"),
                                "resume the test", "skein power enable");
@@ -43,6 +48,23 @@ static int count_active_vms(const struct model *m, const struct model_host *h)
     for (int i = 0; i < h->n_vms; i++)
         n += vm_takes_resources(&m->vms[h->vms[i]]);
     return n;
+}
+
+/* Returns the command that continues the wake test of a host that stays awake for this reason, or
+ * NULL. While a drain or its return is under way, there is none. */
+static json_t *find_next_test_step(const struct model *m, const struct model_host *h,
+                                   const json_t *reason)
+{
+    if (!json_is_object(reason) || awake_reason_code(reason) != AWAKE_UNTESTED)
+        return NULL;
+    bool is_in_service = h->state == HOST_UP;
+    if (h->can_wake == TRI_YES)
+        return is_in_service ? NULL : json_pack("{s:s}", "step", "restore");
+    if (count_active_vms(m, h) == 0)
+        return json_pack("{s:s}", "step", "drill");
+    if (!is_in_service)
+        return NULL;
+    return json_pack("{s:s, s:s}", "step", "drain", "reason", WAKE_TEST_DRAIN_REASON);
 }
 
 /* Returns true if a restore would copy disks to the host that the next night copies away again. */
@@ -83,10 +105,9 @@ int api_show_power(const struct api_context *c, const struct api_request *r _unu
         json_t *host = json_pack("{s:s, s:s, s:i, s:o?, s:o?}", "host", h->name, "state",
                                  host_state_name(h->state), "vms", count_active_vms(m, h),
                                  "last_wake_proof", proof, "awake", explain(c, &awake, m, i));
+        json_object_set_new(host, "wake_test", find_next_test_step(m, h, json_at(host, "awake")));
         if (should_stay_empty(c, &awake, m, i))
             json_object_set_new(host, "should_stay_empty", json_true());
-        if (power_pause_has_marked(c->state, c->step->now.wall, h))
-            json_object_set_new(host, "kept_by_pause", json_true());
         json_array_append_new(hosts, host);
     }
     msec pause_end = power_pause_get_end(c->state, c->step->now.wall);

@@ -19,31 +19,30 @@
 
 /* ---- the fleet ---- */
 
+void estimate_assume(json_t *snapshot, const json_t *assumed)
+{
+    json_put_text(snapshot, "storage_local", text_at(assumed, "storage_local"));
+    json_object_del(json_at(snapshot, "limits"), "reserve");
+    if (text_at(assumed, "reserve") != NULL)
+        json_put_string(json_put_object(snapshot, "limits"), "reserve",
+                        text_at(assumed, "reserve"));
+    JSON_EACH (host, json_at(snapshot, "hosts")) {
+        _cleanup_json_ json_t *update =
+            json_deep_copy(json_object_get(json_at(assumed, "hosts"), text_of(host, "name")));
+        if (update == NULL)
+            continue;
+        json_object_del(json_at(host, "power"), "reserve_obstacle");
+        json_object_update_recursive(host, update);
+    }
+}
+
 void estimate_assume_installed(json_t *snapshot, const struct model *m,
                                const struct installation *how)
 {
-    _cleanup_(installed_draft_done) struct model after = installed_draft(m);
     if (m->n_hosts == 0)
         return;
-    installed_assume(&after, how);
-    json_put_text(snapshot, "storage_local",
-                  storage_local_disk_rule_to_string(after.storage_local));
-    json_object_del(json_at(snapshot, "limits"), "reserve");
-    if (after.limits.reserve != NULL)
-        json_put_string(json_put_object(snapshot, "limits"), "reserve", after.limits.reserve);
-    JSON_EACH (doc, json_at(snapshot, "hosts")) {
-        int h = model_find_host(m, text_of(doc, "name"));
-        if (h == MODEL_NONE)
-            continue;
-        _cleanup_json_ json_t *update =
-            json_pack("{s:s, s:b, s:{s:b, s:b}}", "state", host_state_name(after.hosts[h].state),
-                      "voter", after.hosts[h].voter == TRI_YES, "power", "can_wake",
-                      after.hosts[h].can_wake == TRI_YES, "standby_allowed",
-                      after.hosts[h].standby_allowed == TRI_YES);
-        json_object_update_recursive(doc, update);
-        json_object_del(json_at(doc, "power"), "reserve_obstacle");
-        json_put_text(json_at(doc, "power"), "reserve_obstacle", after.hosts[h].reserve_obstacle);
-    }
+    _cleanup_json_ json_t *assumed = installed_describe(m, how);
+    estimate_assume(snapshot, assumed);
 }
 
 static bool controls_any_vm(const json_t *snapshot, const char *policy)

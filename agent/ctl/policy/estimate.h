@@ -29,6 +29,8 @@ struct estimate_request {
 char *estimate_find_local_zone(void);
 bool estimate_is_known_zone(const char *zone); /* false for NULL */
 
+/* Writes a result of installed_describe() into the snapshot. */
+void estimate_assume(json_t *snapshot, const json_t *assumed);
 /* Writes the hosts of its model into the snapshot, as they would be after the installation. */
 void estimate_assume_installed(json_t *snapshot, const struct model *m,
                                const struct installation *how);

@@ -8,9 +8,10 @@
 #include "agent/ctl/power/bmc_inspection.h"
 #include "agent/ctl/power/bmc_jobs.h"
 #include "agent/ctl/power/commands.h"
-#include "agent/ctl/power/votes.h"
+#include "agent/ctl/power/steps.h"
 #include "agent/setup/bmc_list.h"
 #include "agent/setup/bmc_record.h"
+#include "agent/survey/installed.h"
 #include "proto/base/file_read.h"
 #include "proto/base/names.h"
 #include "proto/json_read.h"
@@ -161,7 +162,7 @@ static void add_future_voters(const struct cli *cli, json_t *names)
             h->standby_allowed = TRI_YES;
     }
     _cleanup_json_ json_t *chosen =
-        power_votes_choose(m, &(struct installation){.voters = INSTALLED_VOTERS});
+        installed_list_new_voters(m, &(struct installation){.voters = INSTALLED_VOTERS});
     JSON_EACH (host, chosen)
         add_once(names, json_string_value(host));
 }

@@ -6,9 +6,9 @@
 
 #include "agent/ctl/power/enabling.h"
 
-/* Sets e->night, e->week, e->price and e->lacks_bmcs. typed is the NULL-terminated list of --param.
+/* Sets e->night, e->week and e->price. typed is the NULL-terminated list of --param.
  * The estimate only informs, so a failure is a warning. */
-void enable_preview_estimate(struct enabling *e, const char *const *typed, bool has_fixed_voters);
+void enable_preview_estimate(struct enabling *e, const char *const *typed);
 
 void enable_preview_print_estimate(const struct enabling *e);
 void enable_preview_print_changes(const struct enabling *e);

@@ -5,9 +5,7 @@
 #include "agent/ctl/common/context.h"
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/wait_loop.h"
-#include "agent/ctl/power/forecast.h"
 #include "agent/ctl/setup/fleet.h"
-#include "agent/ctl/setup/issuer_choice.h"
 #include "planner/core/awake.h"
 #include "proto/base/fd.h"
 #include "proto/base/texts.h"
@@ -15,40 +13,6 @@
 #include "proto/json_read.h"
 
 #define REPORT_TIMEOUT_MS 180000 /* the agents restart, and elect a leader */
-
-static void assume_move(struct model *m, int from, int to)
-{
-    m->hosts[from].standby_allowed = TRI_YES;
-    m->hosts[from].stays_awake = NULL;
-    if (m->hosts[to].standby_allowed != TRI_YES)
-        return;
-    m->hosts[to].standby_allowed = TRI_NO;
-    m->hosts[to].stays_awake = AWAKE_ISSUER_DUTY;
-}
-
-struct power_issuer_move power_issuer_plan(struct model *m, const struct installation *how,
-                                           const json_t *reachable)
-{
-    for (int from = 0; from < m->n_hosts; from++) {
-        const struct model_host *issuer = &m->hosts[from];
-        if (!text_is(issuer->stays_awake, AWAKE_ISSUER_DUTY))
-            continue;
-        bool is_preferred = text_is(model_tag(&issuer->tags, "standby"), "prefer");
-        if (!is_preferred && power_forecast_any_host_sleeps(m, how, m->limits.n_plus))
-            continue;
-        const char *successor = issuer_choose_successor(m, reachable, issuer->name);
-        if (successor == NULL || json_object_get(reachable, issuer->name) == NULL)
-            continue;
-
-        _cleanup_(installed_draft_done) struct model after = installed_draft(m);
-        assume_move(&after, from, model_find_host(m, successor));
-        if (!power_forecast_any_host_sleeps(&after, how, m->limits.n_plus))
-            continue;
-        assume_move(m, from, model_find_host(m, successor));
-        return (struct power_issuer_move){issuer->name, successor};
-    }
-    return (struct power_issuer_move){0};
-}
 
 const char *power_issuer_get_directory(const struct cli *cli)
 {
@@ -80,24 +44,24 @@ static bool has_lost_duty(const json_t *snapshot, const void *name)
            !json_path_equals(host, "power.stays_awake", AWAKE_ISSUER_DUTY);
 }
 
-int power_issuer_hand_over(const struct steps *s, struct power_issuer_move move, struct err *err)
+int power_issuer_hand_over(const struct steps *s, const char *from, const char *to, struct err *err)
 {
     _cleanup_json_ json_t *hosts = NULL;
-    if (move.to == NULL)
+    if (to == NULL)
         return 0;
-    steps_print(s, "==> Moving the certificate issuer to %s\n", move.to);
+    steps_print(s, "==> Moving the certificate issuer to %s\n", to);
     if (steps_fetch(s, "/v1/hosts?fields=name", &hosts, err) < 0)
         return -(int)err->code;
     const struct fleet_options options = {.directory = power_issuer_get_directory(s->cli),
                                           .consent = HOST_YES,
-                                          .issuer = move.to,
+                                          .issuer = to,
                                           .staying = json_at(hosts, "hosts")};
     /* A cluster-wide issuer.from overrides the agent.conf files, which now name the new issuer. */
     if (run_setup(s, &options, err) < 0 || steps_unset(s, "issuer.from", err) < 0)
         return -(int)err->code;
     const struct wait_loop loop = {.limit = REPORT_TIMEOUT_MS};
-    if (wait_for_response(loop, s->cli, "/v1/snapshot?fields=hosts", has_lost_duty, move.from, NULL,
+    if (wait_for_response(loop, s->cli, "/v1/snapshot?fields=hosts", has_lost_duty, from, NULL,
                           err) < 0)
-        return err_wrap(err, "%s still issues certificates", move.from);
+        return err_wrap(err, "%s still issues certificates", from);
     return 0;
 }

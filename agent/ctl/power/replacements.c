@@ -10,19 +10,6 @@ static bool may_be_woken(const struct model_host *h)
     return h->state == HOST_STANDBY && !text_is(model_tag(&h->tags, "standby"), "keep");
 }
 
-void power_replacements_assume_voter_wakes(struct model *m)
-{
-    bool has_sleeping_voter = false;
-    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
-        if (h->voter == TRI_YES && may_be_woken(h))
-            has_sleeping_voter = true;
-    if (!has_sleeping_voter)
-        return;
-    for (struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
-        if (h->voter == TRI_YES && h->state == HOST_UP && spare_order_host_is_chosen(h))
-            h->reserve_obstacle = NULL;
-}
-
 static const char *find_replaced(const struct model *m, const json_t *sleepers, const json_t *taken)
 {
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {

@@ -6,10 +6,6 @@
 #include "agent/ctl/power/steps.h"
 #include "planner/core/model/model.h"
 
-/* While a voter is in standby, the leader reports an obstacle for every other voter. This removes
- * it from the preferred ones. The leader checks them again before a standby. */
-void power_replacements_assume_voter_wakes(struct model *m);
-
 /* `sleepers` lists the hosts that should sleep, and may be NULL. Returns a new object
  * {HOST in standby: the preferred host that should sleep in its place}. */
 json_t *power_replacements_list(const struct model *m, const json_t *sleepers);

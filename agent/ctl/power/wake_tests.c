@@ -7,7 +7,6 @@
 #include "agent/ctl/orders/vm_holds.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/show/text.h"
-#include "planner/core/model/storage_rule.h"
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
@@ -15,31 +14,21 @@
 
 #define HOSTS_PATH "/v1/snapshot?fields=hosts"
 #define REPORT_TIMEOUT_MS 30000 /* for a change to show in the leader's snapshot */
-#define POWER_CYCLE_MS 300000   /* assumed for a server that has never been woken */
 #define ATTEMPTS_MAX 3          /* of a test that elections interrupt */
 
-int wake_tests_preview(const struct steps *s, const char *host, bool assumes_copies,
-                       struct wake_test_preview *ret, struct err *err)
+/* Fails if the preview of the host's drain shows that a VM cannot leave it. */
+static int check_drain(const struct steps *s, const char *host, struct err *err)
 {
     _cleanup_json_ json_t *preview = NULL;
     const struct drain_hosts hosts = {&host, 1};
     const struct drain_fallbacks none = {0};
     drain_preview(s->cli, &hosts, 0, &none, false, &preview, &(struct err){0});
     text_tidy_json(&preview);
-    int64_t moves = (int64_t)json_array_size(json_at(preview, "moves"));
-    JSON_EACH (vm, json_at(preview, "blocked")) {
-        if (!json_path_equals(vm, "host", host))
-            continue;
-        /* The leader does not know yet that the user allows the copies. */
-        if (!assumes_copies || strstr(text_of(vm, "relax"), STORAGE_COMMAND_DRAIN) == NULL)
-            return err_set(err, ERR_CONFLICT, "VM %s cannot leave it: %s", text_of(vm, "vm"),
-                           text_of(vm, "message"));
-        moves++;
-    }
-    int64_t trips = s->copies_disks ? 1 : 2;
-    ret->migrations = trips * moves;
-    ret->duration = sat_add(sat_mul(trips, json_integer_at_path(preview, "ms")), POWER_CYCLE_MS);
-    return 0;
+    const json_t *vm = json_find_object_by_string(json_at(preview, "blocked"), "host", host);
+    if (vm == NULL)
+        return 0;
+    return err_set(err, ERR_CONFLICT, "VM %s cannot leave it: %s", text_of(vm, "vm"),
+                   text_of(vm, "message"));
 }
 
 json_t *wake_tests_list_interrupted(const struct cli *cli)
@@ -115,10 +104,10 @@ static bool run_on_host(const struct steps *s, int (*command)(int, char **), con
     return steps_run(s, command, json_pack("[s, s, s]", word, "--wait", host));
 }
 
-bool wake_tests_depend_on_host(const struct cli *cli, const char *host)
+json_t *wake_tests_find_connected_host(const struct cli *cli)
 {
-    _cleanup_json_ json_t *status = fetch_optional(cli, "/v1/status");
-    return !cli->fails_over && json_path_equals(status, "host", host);
+    _cleanup_json_ json_t *status = cli->fails_over ? NULL : fetch_optional(cli, "/v1/status");
+    return json_incref(json_at(status, "host"));
 }
 
 static bool is_in_test(const struct steps *s, const char *name)
@@ -168,17 +157,17 @@ static int test_host(const struct steps *s, const char *name, struct err *err)
 {
     _cleanup_json_ json_t *host = fetch_host(s, name);
     bool passed = has_passed(host);
-    if (!passed && wake_tests_depend_on_host(s->cli, name)) {
+    _cleanup_json_ json_t *connected = wake_tests_find_connected_host(s->cli);
+    if (!passed && text_is(json_string_value(connected), name)) {
         steps_print(s,
                     "%s is not tested, because this command is connected to it; run the command on "
                     "a voter or a workstation\n",
                     name);
         return 0;
     }
-    struct wake_test_preview preview;
     struct err obstacle;
     bool needs_drain = !passed && json_path_equals(host, "state", "up");
-    if (needs_drain && wake_tests_preview(s, name, false, &preview, &obstacle) < 0) {
+    if (needs_drain && check_drain(s, name, &obstacle) < 0) {
         steps_print(s, "%s is not tested, because %s\n", name, obstacle.msg);
         return 0;
     }

@@ -10,18 +10,9 @@
 /* Returns a new list of the hosts that an interrupted test has left drained. */
 json_t *wake_tests_list_interrupted(const struct cli *cli);
 
-struct wake_test_preview {
-    int64_t migrations; /* away from the host, and back unless they copy disks */
-    msec duration;
-};
-
-/* Previews the drain of a host's test. Returns ERR_CONFLICT if a VM cannot leave the host. If the
- * leader gives no preview, *ret covers only the power cycle. */
-int wake_tests_preview(const struct steps *s, const char *host, bool assumes_copies,
-                       struct wake_test_preview *ret, struct err *err);
-
-/* Returns true if the command would lose its connection while the host is off. */
-bool wake_tests_depend_on_host(const struct cli *cli, const char *host);
+/* Returns the name of the host without which the command loses its connection, as a new string, or
+ * NULL. */
+json_t *wake_tests_find_connected_host(const struct cli *cli);
 
 /* Tests the hosts without a vote, and also `voter` unless it is NULL.
  * Appends each tested host to "passed" or "failed" in `result`. Returns an error, and tests no

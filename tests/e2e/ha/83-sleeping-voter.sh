@@ -6,7 +6,7 @@
 # duration: 500
 # timeout: 1800
 # covers: agent/core/execution/voter_wake agent/core/planning/sleeping_ agent/core/permits/standby_approval
-# covers: agent/ctl/power/local_disks planner/core/constraints/sleeping_reserve
+# covers: agent/core/saving/local_disks planner/core/constraints/sleeping_reserve
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/lab.sh"

@@ -4,7 +4,7 @@
 #
 # needs: simulated
 # duration: 280
-# covers: agent/ctl/power agent/core/execution/power.c agent/core/driving/wake_proof agent/survey/installed
+# covers: agent/ctl/power agent/core/execution/power.c agent/core/driving/wake_proof agent/core/saving/
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

@@ -1,4 +1,4 @@
-#include "agent/ctl/setup/issuer_choice.h"
+#include "planner/core/issuer_choice.h"
 
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "proto/base/texts.h"

@@ -1,8 +1,8 @@
 /* forecast.h - counts the hosts that skein power enable would test and could spare. Pure. */
-#ifndef SKEIN_AGENT_CTL_POWER_FORECAST_H
-#define SKEIN_AGENT_CTL_POWER_FORECAST_H
+#ifndef SKEIN_AGENT_CORE_SAVING_FORECAST_H
+#define SKEIN_AGENT_CORE_SAVING_FORECAST_H
 
-#include "agent/survey/installed.h"
+#include "agent/core/saving/installation.h"
 
 struct power_forecast {
     int candidates;    /* hosts that would have neither a vote nor another reason to stay awake */

@@ -1,5 +1,5 @@
 /* Which hosts get the votes when power saving is set up. */
-#include "agent/survey/installed.h"
+#include "agent/core/saving/installation.h"
 
 #include "proto/base/util.h"
 #include "tests/lib/test.h"

@@ -1,4 +1,4 @@
-#include "agent/ctl/power/local_disks.h"
+#include "agent/core/saving/local_disks.h"
 
 #include "planner/core/constraints/copy_rule.h"
 #include "planner/core/constraints/lower.h"

@@ -1,8 +1,8 @@
 /* issuer_choice.h - chooses the host that issues the certificates from now on. Pure.
  *
  * The issuer never enters standby, so the duty belongs on a host that stays awake anyway. */
-#ifndef SKEIN_AGENT_CTL_SETUP_ISSUER_CHOICE_H
-#define SKEIN_AGENT_CTL_SETUP_ISSUER_CHOICE_H
+#ifndef SKEIN_PLANNER_CORE_ISSUER_CHOICE_H
+#define SKEIN_PLANNER_CORE_ISSUER_CHOICE_H
 
 #include <jansson.h>
 

@@ -1,8 +1,8 @@
 /* local_disks.h - what it takes to empty the hosts whose VMs have local disks. Pure. */
-#ifndef SKEIN_AGENT_CTL_POWER_LOCAL_DISKS_H
-#define SKEIN_AGENT_CTL_POWER_LOCAL_DISKS_H
+#ifndef SKEIN_AGENT_CORE_SAVING_LOCAL_DISKS_H
+#define SKEIN_AGENT_CORE_SAVING_LOCAL_DISKS_H
 
-#include "agent/survey/installed.h"
+#include "agent/core/saving/installation.h"
 
 /* Lists the hosts that could enter standby only if their disks were copied. Returns a new
  * {"hosts": [NAME], "gib", "seconds"}, or NULL if there are none, or if the setting storage.local

@@ -1,7 +1,7 @@
 /* The certificate issuer goes to a host that stays awake anyway. */
-#include "agent/ctl/power/issuer.h"
-#include "agent/ctl/setup/issuer_choice.h"
+#include "agent/core/saving/issuer_move.h"
 #include "planner/core/awake.h"
+#include "planner/core/issuer_choice.h"
 #include "proto/canon.h"
 #include "tests/lib/test.h"
 

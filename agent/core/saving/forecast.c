@@ -1,4 +1,4 @@
-#include "agent/ctl/power/forecast.h"
+#include "agent/core/saving/forecast.h"
 
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/standby_bound.h"
