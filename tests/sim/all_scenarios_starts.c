@@ -48,6 +48,19 @@ static void start_passes_waiting_start(struct sim *s)
     EXPECT_WITHIN(s, 6 * MINUTE, ha_running_on(s, 1) == HV2);
 }
 
+static void vm_leaves_before_its_start(struct sim *s)
+{
+    drain_with_restart(s, HV2);
+    send_for_hosts(s, "restore", HV2);
+    EXPECT_WITHIN(s, MINUTE, has_open_plan(s));
+    world_set(s, HV3, 0, s->doms[HV2][0]);
+    world_set(s, HV2, 0, (struct dom){0});
+    EXPECT_WITHIN(s, 5 * MINUTE, !has_open_plan(s));
+    FOR_EACH_PLAN (p, s->witness)
+        if (p->items[0].move->type == PLAN_START && text_is(p->items[0].move->to, "hv2"))
+            EXPECT(s, p->items[0].permit == NULL);
+}
+
 static void restart_replaces_old_definition(struct sim *s)
 {
     world_set(
@@ -162,6 +175,8 @@ const struct all_scenario all_start_scenarios[] = {
     {"unprotected-vm-keeps-crashing", 4, "", "4", .play = unprotected_vm_keeps_crashing},
     {"host-returns-in-freeze", 4, "", "42", .play = host_returns_in_freeze, .arrange = pin_vms},
     {"start-passes-waiting-start", 4, "", "42", .play = start_passes_waiting_start,
+     .arrange = delay_starts_on_hv2},
+    {"vm-leaves-before-its-start", 4, "", "2", .play = vm_leaves_before_its_start,
      .arrange = delay_starts_on_hv2},
     {"restart-replaces-old-definition", 4, "ha", "4", .play = restart_replaces_old_definition},
     {"restart-wakes-beside-booting-host", 6, "ha standby", "4",

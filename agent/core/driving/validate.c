@@ -243,6 +243,21 @@ static int check_definitions(const struct drive *v, struct err *err)
                                                 err);
 }
 
+/* Refuses a start on a host that the VM has left since the plan was made. */
+static int check_vm_is_defined(const struct drive *v, struct err *err)
+{
+    const struct plan_move *m = v->i->move;
+    if (m->definition != NULL || m->definition_digest != NULL)
+        return 0;
+    /* The host may not have reported a VM that this plan has just brought to it. */
+    FOR_EACH_ITEM_OF_SUBJECT (earlier, v->p, m)
+        if (earlier != v->i && term_has_just_acted(v->s, earlier, 0))
+            return 0;
+    if (reports_has_vm(view_find(v->view, m->to), v->s, m->uuid, REPORTS_ANY_TIME) != TRI_NO)
+        return 0;
+    return err_set(err, ERR_CONFLICT, "VM %s is no longer defined on %s", m->vm, m->to);
+}
+
 /* Delays or refuses a power action that conflicts with another plan. */
 static int check_other_plans(const struct drive *v, struct err *err)
 {
@@ -410,7 +425,7 @@ bool driver_validate(const struct drive *v)
     if (is_chosen_start || driver_restart_may_be_outdated(v)) {
         if (v->s->now.mono < v->run->next_validation || driver_action_busy(v))
             return false;
-        if (check_definitions(v, &why) < 0)
+        if (check_vm_is_defined(v, &why) < 0 || check_definitions(v, &why) < 0)
             return hold_back_after_check(v, &why);
         if (!driver_start_check(v, &why))
             return false;

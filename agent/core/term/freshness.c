@@ -17,6 +17,12 @@ bool term_is_recent(const struct step *s, msec wall, msec world_time)
            is_within(s->now.wall, wall, LEADER_SEEN_MS);
 }
 
+bool term_has_just_acted(const struct step *s, const struct plan_item *item, msec world_time)
+{
+    return item->permit != NULL && item->report != NULL &&
+           term_is_recent(s, (msec)item->report->ended_at_ms, world_time);
+}
+
 /* Returns true if a new leader can expect the host's first list of VMs within seconds. */
 static bool is_awaited(const struct view_host *host, const struct step *s)
 {

@@ -66,6 +66,8 @@ bool term_time_known(const struct term *term, const struct step *s);
 /* Is that less than this time of the hypervisors' world ago, or so little real time that not all
  * hosts have told what came of it? wall is what an agent's clock said. */
 bool term_is_recent(const struct step *s, msec wall, msec world_time);
+/* Returns true if the action was permitted, and its end is recent in that sense. */
+bool term_has_just_acted(const struct step *s, const struct plan_item *item, msec world_time);
 /* Returns false during a new leader's short wait for the first reports of the reachable hosts. */
 bool term_knows_fleet(const struct term *term, const struct step *s, const struct view *view);
 /* Also waits for the hosts that only their records name. After that, the leader plans with the
