@@ -129,6 +129,22 @@ static void drain_claims_link(struct sim *s)
     EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 1) == HV2);
 }
 
+/* The leader leaves a VM alone for a minute after any action, and the relief prefers this one. */
+static void relief_passes_moved_vm(struct sim *s)
+{
+    s->all->longest_migration = 4 * MINUTE;
+    request_migration(s, 0, HV2);
+    EXPECT_WITHIN(s, MINUTE, s->migrations[0].active);
+    send_about_newest_plan(s, "dora", "cancel");
+    EXPECT_WITHIN(s, MINUTE, !has_open_plan(s));
+    s->all->longest_migration = 5000;
+
+    for (int vm = 0; vm < s->n_vms; vm++)
+        s->days->demand[vm] = vm == 0 ? 3600 : 1600;
+    EXPECT_WITHIN(s, 55000, has_open_plan(s));
+    EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV1) < s->n_vms);
+}
+
 /* More than two slots would not shorten a step then. */
 static void slow_links(struct sim *s)
 {
@@ -152,6 +168,7 @@ const struct all_scenario all_rival_scenarios[] = {
     {"drain-passes-window-of-other-host", 4, "", "14", .play = drain_passes_window_of_other_host,
      .arrange = close_window_of_first_host},
     {"refused-migrations-wait-once", 4, "", "44444", .play = refused_migrations_wait_once},
+    {"relief-passes-moved-vm", 3, "api-1", "11111", .play = relief_passes_moved_vm},
     {"failed-source-frees-slot", 5, "", "45", .play = failed_source_frees_slot},
     {"drain-claims-link", 6, "sites", "453", .play = drain_claims_link},
     {0},

@@ -12,6 +12,7 @@
 struct planning_terms {
     unsigned priority;  /* the claims against this priority apply; 0: it is not for a new plan */
     bool without_wakes; /* no host in standby can be used */
+    bool without_moved_vms; /* VMs stay if an action on them has ended within the last minute */
 };
 
 enum proposal_verdict {

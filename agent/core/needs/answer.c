@@ -65,8 +65,7 @@ static bool moved_lately(const struct needs *needs, const struct step *s, const 
             const struct plan_item *item = &p->items[k];
             if (is_first && plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_CANCELLED)
                 continue; /* the VM has not moved, and still has to leave */
-            if (item->permit == NULL || item->report == NULL ||
-                !term_is_recent(s, (msec)item->report->ended_at_ms, cooldown_time(needs, body)))
+            if (!term_has_just_acted(s, item, cooldown_time(needs, body)))
                 continue;
             /* Without a cooldown, only a plan from an older snapshot has to wait. */
             if (cooldown_time(needs, body) == 0 && has_arrived(view, item) &&
@@ -232,6 +231,15 @@ static void hear_policy_plan(struct needs *needs, struct step *s, const struct v
         plan_again(e);
         return;
     }
+    bool must_wait =
+        verdict == PROPOSAL_ACCEPT && moved_lately(needs, s, view, state, body, &moved);
+    /* A relief can move a VM despite its cooldown, but must not wait for one if others can go. */
+    if (must_wait && arbiter_get_kind(&a, body) == WORK_RELIEF && !e->q.terms.without_moved_vms) {
+        effect_trace(s, "duty: %s: planning around %s, which has just moved", e->policy, moved->vm);
+        e->q.terms.without_moved_vms = true;
+        plan_again(e);
+        return;
+    }
     if (e->wanted++ == 0)
         e->wanted_since = moment_world(&s->now);
     bool escalates = waiting != NULL && body->emergency && !waiting->body->emergency;
@@ -243,7 +251,7 @@ static void hear_policy_plan(struct needs *needs, struct step *s, const struct v
         text = planning_explain_drain_policy_conflict(needs->planning, state, body);
     if (text != NULL) {
         e->disagreed = 0; /* the waiting plan is judged separately */
-    } else if (moved_lately(needs, s, view, state, body, &moved)) {
+    } else if (must_wait) {
         msec cooldown = MAX(cooldown_time(needs, body), (msec)LEADER_SEEN_MS);
         text = xasprintf("%s %s less than %d s ago", moved->vm, describe_past(moved->type),
                          (int)(cooldown / 1000));

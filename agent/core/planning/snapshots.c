@@ -80,6 +80,18 @@ void planning_mark_unknown_hosts(const struct step *s, const struct view *view,
     }
 }
 
+static void keep_moved_vms(const struct step *s, const struct state *state,
+                           struct fleet_model *fleet)
+{
+    FOR_EACH_PLAN (p, state) {
+        json_t *uuids = json_array();
+        for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++)
+            if (!plan_move_is_power(i->move) && term_has_just_acted(s, i, LEADER_COOLDOWN_MS))
+                json_array_append_new(uuids, json_string(i->move->uuid));
+        claims_keep_vms(fleet, p, uuids);
+    }
+}
+
 struct fleet_model *planning_build_fleet(const struct planning *planning, const struct step *s,
                                          const struct view *view, const struct state *state,
                                          const struct purpose *purpose, uint64_t seed,
@@ -121,6 +133,8 @@ struct fleet_model *planning_build_fleet(const struct planning *planning, const 
         limit_plan_size(fleet->terms);
     if (purpose->terms.priority != 0)
         claims_mark_fleet(&a, purpose->terms.priority, fleet);
+    if (purpose->terms.without_moved_vms)
+        keep_moved_vms(s, state, fleet);
     if (purpose->policy != NULL && (purpose->terms.priority != 0 || previews_drain))
         scopes_mark_fleet(&a, purpose->policy, purpose->terms.priority, fleet);
     if (purpose->policy != NULL)
