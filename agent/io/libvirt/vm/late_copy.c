@@ -1,6 +1,8 @@
 #include "agent/io/libvirt/vm/late_copy.h"
 
+#include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <time.h>
 
 #include "agent/io/host/boot.h"
 #include "agent/io/host/last_run.h"
@@ -10,8 +12,13 @@
 #include "proto/base/log.h"
 #include "proto/base/texts.h"
 
-#define BOOT_MS (15 * (msec)60000) /* autostart and libvirt-guests have finished by then */
-#define SPACE_FACTOR 2             /* a saved image takes at most half of the free space */
+#define YOUNG_MS (15 * (msec)60000) /* no user needs the data of a copy after so short a boot */
+/* libvirt-guests leaves no record of its starts, which follow that of libvirt within this time. */
+#define GUESTS_MS (15 * (msec)60000)
+/* libvirt creates this file once in each boot, just before it starts the VMs with autostart. */
+#define AUTOSTARTED_FILE QEMU_RUN_DIRECTORY "/autostarted"
+#define AUTOSTART_LINKS "/etc/libvirt/qemu/autostart"
+#define SPACE_FACTOR 2 /* a saved image takes at most half of the free space */
 
 static bool can_save(virDomainPtr dom)
 {
@@ -27,12 +34,27 @@ static bool can_save(virDomainPtr dom)
     return free_kib / SPACE_FACTOR >= virDomainGetMaxMemory(dom);
 }
 
+static void read_autostart(const char *name, struct late_copy_facts *facts)
+{
+    struct stat marker, link;
+    if (stat(AUTOSTARTED_FILE, &marker) < 0)
+        return;
+    _cleanup_(freep) char *path = xasprintf(AUTOSTART_LINKS "/%s.xml", name);
+    facts->had_autostart = lstat(path, &link) == 0 && link.st_mtime < marker.st_mtime;
+    /* The clock may have been set since. */
+    msec since = (msec)(time(NULL) - marker.st_mtime) * 1000;
+    if (since >= 0 && since <= facts->boot_age && facts->boot_age != INT64_MAX)
+        facts->libvirt_began = facts->boot_age - since;
+}
+
 struct late_copy_facts late_copy_read_facts(virDomainPtr dom, const char *uuid)
 {
-    struct late_copy_facts facts = {boot_get_age(), INT64_MAX, can_save(dom)};
+    struct late_copy_facts facts = {
+        .boot_age = boot_get_age(), .boot_age_at_start = INT64_MAX, .can_save = can_save(dom)};
     pid_t pid;
     if (qemu_process_find(virDomainGetName(dom), uuid, &pid, &(struct err){0}) == 0)
         facts.boot_age_at_start = boot_get_age_at_start_of(pid);
+    read_autostart(virDomainGetName(dom), &facts);
     return facts;
 }
 
@@ -43,11 +65,11 @@ static int check_is_late(const struct hv_seen *seen, const char *vm, struct late
         return err_set(err, ERR_UNAVAILABLE, "VM %s has a job, or is not running", vm);
     if (!seen->persistent || !list_has_word("booted restored", ' ', seen->reason))
         return err_set(err, ERR_CONFLICT, "VM %s has changed its state", vm);
-    if (facts.boot_age < BOOT_MS)
+    if (facts.had_autostart || facts.boot_age < GUESTS_MS)
         return 0;
     if (facts.boot_age_at_start == INT64_MAX)
         return err_set(err, ERR_UNAVAILABLE, "cannot determine when VM %s has started", vm);
-    if (facts.boot_age_at_start >= BOOT_MS)
+    if (facts.boot_age_at_start - facts.libvirt_began >= GUESTS_MS)
         return err_set(err, ERR_CONFLICT, "VM %s has not started with this host", vm);
     return 0;
 }
@@ -70,9 +92,9 @@ int late_copy_stop(const struct libvirt *lv, virDomainPtr dom, const struct hv_m
         return -(int)err->code;
     /* No later step restores this flag. If it remains, the next boot repeats the stop. */
     virDomainSetAutostart(dom, 0);
-    if (facts.boot_age < BOOT_MS && virDomainDestroy(dom) < 0)
+    if (facts.boot_age < YOUNG_MS && virDomainDestroy(dom) < 0)
         return libvirt_error(err, "stopping the outdated copy of VM %s", move->vm);
-    if (facts.boot_age >= BOOT_MS && save_or_pause(dom, move->vm, facts.can_save, err) < 0)
+    if (facts.boot_age >= YOUNG_MS && save_or_pause(dom, move->vm, facts.can_save, err) < 0)
         return -(int)err->code;
     last_run_delete(lv->state_dir, move->uuid);
     return 0;

@@ -20,6 +20,8 @@ struct late_copy_facts {
     msec boot_age;
     msec boot_age_at_start; /* of the VM's QEMU; INT64_MAX: not known */
     bool can_save;          /* the save directory is local, and has enough free space */
+    msec libvirt_began;     /* the boot's age when libvirt first started; 0 if that is not known */
+    bool had_autostart;     /* by then, so libvirt has started the VM, however long that took */
 };
 
 struct late_copy_facts late_copy_read_facts(virDomainPtr dom, const char *uuid);

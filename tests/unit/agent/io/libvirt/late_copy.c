@@ -51,7 +51,8 @@ static void a_young_copy_is_destroyed_and_an_old_one_saved(void **state _unused_
 {
     static const msec ages[] = {MINUTE, 600 * MINUTE};
     for (size_t i = 0; i < ARRAY_SIZE(ages); i++) {
-        struct outcome o = stop((struct late_copy_facts){ages[i], MINUTE, true});
+        struct outcome o = stop((struct late_copy_facts){
+            .boot_age = ages[i], .boot_age_at_start = MINUTE, .can_save = true});
         assert_int_equal(o.rc, 0);
         assert_int_equal(o.seen.state, SKEIN__VM_STATE__VM_STOPPED);
         assert_int_equal(o.is_saved, i == 1);
@@ -62,18 +63,31 @@ static void a_young_copy_is_destroyed_and_an_old_one_saved(void **state _unused_
 
 static void a_copy_that_cannot_be_saved_is_paused(void **state _unused_)
 {
-    struct outcome o = stop((struct late_copy_facts){600 * MINUTE, MINUTE, false});
+    struct outcome o = stop((struct late_copy_facts){
+        .boot_age = 600 * MINUTE, .boot_age_at_start = MINUTE, .can_save = false});
     assert_int_equal(o.rc, -ERR_UNAVAILABLE);
     assert_int_equal(o.seen.state, SKEIN__VM_STATE__VM_PAUSED);
 }
 
 static void a_later_start_is_a_users_decision(void **state _unused_)
 {
-    struct outcome o = stop((struct late_copy_facts){600 * MINUTE, 20 * MINUTE, true});
+    struct outcome o = stop((struct late_copy_facts){
+        .boot_age = 600 * MINUTE, .boot_age_at_start = 20 * MINUTE, .can_save = true});
     assert_int_equal(o.rc, -ERR_CONFLICT);
     assert_int_equal(o.seen.state, SKEIN__VM_STATE__VM_RUNNING);
     assert_true(o.seen.autostart);
     assert_in_range(boot_get_age_at_start_of(getpid()), 0, INT64_MAX - 1);
+}
+
+static void a_slow_boot_does_not_hide_the_start_with_the_host(void **state _unused_)
+{
+    const struct late_copy_facts late = {
+        .boot_age = 600 * MINUTE, .boot_age_at_start = 60 * MINUTE, .can_save = true};
+    struct late_copy_facts by_autostart = late, by_libvirt_guests = late;
+    by_autostart.had_autostart = true;
+    by_libvirt_guests.libvirt_began = 50 * MINUTE;
+    assert_true(stop(by_autostart).is_saved);
+    assert_true(stop(by_libvirt_guests).is_saved);
 }
 
 int main(void)
@@ -82,6 +96,7 @@ int main(void)
         cmocka_unit_test(a_young_copy_is_destroyed_and_an_old_one_saved),
         cmocka_unit_test(a_copy_that_cannot_be_saved_is_paused),
         cmocka_unit_test(a_later_start_is_a_users_decision),
+        cmocka_unit_test(a_slow_boot_does_not_hide_the_start_with_the_host),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
