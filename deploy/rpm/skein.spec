@@ -182,6 +182,7 @@ fi
 %{_prefix}/lib/sysusers.d/skein-agent.conf
 %{units}/skein-*
 %{units}/sleep.target.d/
+%{units}/reboot.target.d/
 %{_mandir}/man5/skein-agent.conf.5*
 %{_mandir}/man8/skein-agent.8*
 %{_mandir}/man8/skein-hostd.8*

@@ -15,7 +15,7 @@
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
 
-#define SHUTDOWN_DRAIN_MS (25 * (msec)60000) /* the timeout of skein-shutdown.service */
+#define SHUTDOWN_DRAIN_MS (25 * (msec)60000) /* skein vacate waits no longer without progress */
 
 static bool is_default(const struct evaluator *e)
 {
@@ -104,6 +104,20 @@ static bool has_active_vm(const struct state *state, const char *host)
     return false;
 }
 
+static bool has_recent_drain_plan(const struct state *state, const char *host, msec wall)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
+        if (strcmp(p->body->policy, ADMIN_DRAIN_POLICY) != 0)
+            continue;
+        if (!plan_state_running(p->state) && !is_within(wall, p->changed_at, SHUTDOWN_DRAIN_MS))
+            continue;
+        for (size_t i = 0; i < p->body->n_moves; i++)
+            if (text_is(p->body->moves[i].from, host))
+                return true;
+    }
+    return false;
+}
+
 /* The order of a shutdown lasts until its host returns, which can take days. */
 static bool is_shutdown_draining(const struct state *state, msec wall)
 {
@@ -111,7 +125,8 @@ static bool is_shutdown_draining(const struct state *state, msec wall)
     for (size_t i = 0, n = admin_hosts(state_admin(state), &orders); i < n; i++) {
         if (!admin_is_taken(state_admin(state), orders[i]->host, ADMIN_SHUTDOWN))
             continue;
-        bool is_recent = is_within(wall, (msec)orders[i]->since_ms, SHUTDOWN_DRAIN_MS);
+        bool is_recent = is_within(wall, (msec)orders[i]->since_ms, SHUTDOWN_DRAIN_MS) ||
+                         has_recent_drain_plan(state, orders[i]->host, wall);
         if (is_recent && has_active_vm(state, orders[i]->host))
             return true;
     }

@@ -12,6 +12,7 @@
 #include "agent/ctl/common/run.h"
 #include "proto/base/fd.h"
 #include "proto/base/shell.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 #define STALLED_MS 600000   /* without --timeout: no VM has left for this long */
@@ -19,16 +20,54 @@
 #define BLOCKED_MS 10000    /* ... where the planner has found no place for what is left */
 #define SILENT_MS 20000     /* ... or where there is no planner: all hosts may be going down */
 #define AGENT_STOP_MS 20000 /* TimeoutStopSec of skein-agent.service */
+/* systemd forces a power-off after 30 minutes, and libvirt needs the rest to stop the guests. */
+#define SHUTDOWN_MS (24 * (msec)60000)
+#define LONGEST_MS (24 * (msec)3600000) /* less than TimeoutStopSec of skein-shutdown.service */
 
-static bool system_stops(void)
+struct drain_limits {
+    msec total; /* 0: none */
+    msec stall; /* without a VM that leaves, unless a migration is running; 0: none */
+};
+
+/* Returns the output whatever the exit status, or NULL. The caller frees it. */
+static char *read_output(const char *const argv[])
 {
-    const char *const argv[] = {"systemctl", "is-system-running", NULL};
-    _cleanup_(freep) char *state = NULL;
+    char *output = NULL;
     struct run run;
     struct err err;
     if (run_start(argv, NULL, 0, &run, &err) == 0)
-        run_end(&run, &state, NULL);
-    return state != NULL && strncmp(state, "stopping", 8) == 0;
+        run_end(&run, &output, NULL);
+    return output;
+}
+
+static bool system_stops(void)
+{
+    _cleanup_(freep) char *state =
+        read_output((const char *const[]){"systemctl", "is-system-running", NULL});
+    return starts_with(or_empty(state), "stopping");
+}
+
+static char *read_property(const char *unit, const char *name)
+{
+    return read_output((const char *const[]){"systemctl", "show", "-P", name, unit, NULL});
+}
+
+/* Returns true if systemd is on its way to this target, and will not force that after some time. */
+static bool is_queued_without_limit(const char *target)
+{
+    _cleanup_(freep) char *job = read_property(target, "Job");
+    _cleanup_(freep) char *timeout = read_property(target, "JobTimeoutUSec");
+    return strtoul(or_empty(job), NULL, 10) != 0 && starts_with(or_empty(timeout), "infinity");
+}
+
+/* A power-off may be running on a battery, so the packages lift only the limit of a reboot. */
+static struct drain_limits choose_shutdown_limits(void)
+{
+    static const char *const targets[] = {"reboot.target", "kexec.target", "poweroff.target"};
+    for (size_t i = 0; i < ARRAY_SIZE(targets); i++)
+        if (is_queued_without_limit(targets[i]))
+            return (struct drain_limits){.total = LONGEST_MS, .stall = SHUTDOWN_MS};
+    return (struct drain_limits){.total = SHUTDOWN_MS};
 }
 
 /* To whoever serves the socket: the kernel lets only root and the agent's own user do that. */
@@ -86,8 +125,9 @@ static msec get_tolerance(const json_t *progress)
 
 struct vacation {
     struct progress_watch watch;
-    size_t left;               /* VMs on the host */
-    msec shrank_at, active_at; /* since the wait began */
+    size_t left;                       /* VMs on the host */
+    msec shrank_at, ran_at, active_at; /* since the wait began */
+    msec stall;
 };
 
 static int count_vms(struct vacation *v, msec now, struct err *err)
@@ -137,16 +177,21 @@ static int watch_drain(struct wait_loop *loop, struct err *err)
     wait_pending(err, "%zu VMs remain on %s: %s", v->left, host, text_of(progress, "message"));
     if (now - v->active_at >= tolerance)
         return WAIT_FAILED;
-    bool has_stalled = now - v->shrank_at >= STALLED_MS && !progress_has_state(progress, "running");
-    return has_stalled && loop->limit == 0 ? WAIT_FAILED : WAIT_PENDING;
+    /* The source aborts a migration that does not get closer to its end. */
+    if (progress_has_state(progress, "running"))
+        v->ran_at = now;
+    bool has_stalled = now - v->shrank_at >= v->stall && now - v->ran_at >= IDLE_MS;
+    return v->stall != 0 && has_stalled ? WAIT_FAILED : WAIT_PENDING;
 }
 
-static int follow(const struct cli *cli, const char *host, msec limit, struct err *err)
+static int follow(const struct cli *cli, const char *host, struct drain_limits limits,
+                  struct err *err)
 {
     struct vacation v = {
         .watch = {.cli = cli, .kind = "drain", .hosts = &host, .n_hosts = 1, .to = stdout},
-        .left = SIZE_MAX};
-    int rc = wait_run(&(struct wait_loop){.arg = &v, .limit = limit, .outage = SILENT_MS},
+        .left = SIZE_MAX,
+        .stall = limits.stall};
+    int rc = wait_run(&(struct wait_loop){.arg = &v, .limit = limits.total, .outage = SILENT_MS},
                       watch_drain, err);
     progress_watch_done(&v.watch);
     return rc;
@@ -162,7 +207,7 @@ static bool expects_vm(const struct cli *cli, const char *host)
     return json_array_size(json_at(doc, "arrivals")) > 0;
 }
 
-static int vacate(const struct cli *cli, msec limit, struct err *err)
+static int vacate(const struct cli *cli, struct drain_limits limits, struct err *err)
 {
     _cleanup_json_ json_t *status = NULL, *own = NULL;
     int rc = cli_get(cli, "/v1/status", &status, err);
@@ -190,7 +235,7 @@ static int vacate(const struct cli *cli, msec limit, struct err *err)
                        "cannot drain %s, because no standing order approves drains; try: %s", host,
                        SHELL("skein policy auto %s", policy));
     }
-    return follow(cli, host, limit, err);
+    return follow(cli, host, limits, err);
 }
 
 static int look_for_agent(struct wait_loop *loop, struct err *err)
@@ -225,7 +270,9 @@ CLI_COMMAND(
     "only if no VM is left running on the host.\n\n",
     OPTION("--timeout TIME", a.timeout,
            "give up after this time (default: after 10m without progress); the\n"
-           "command also gives up when no remaining VM can be migrated"),
+           "command also gives up when no remaining VM can be migrated;\n"
+           "auto: after 24m, or after 24m without progress if systemd is\n"
+           "rebooting and sets no time limit"),
     OPTION("--at-shutdown", a.at_shutdown,
            "do nothing unless systemd is shutting the machine down, and\n"
            "stop the agent after the drain"),
@@ -237,11 +284,16 @@ CLI_COMMAND(
     if (cli->url != NULL)
         return cli_usage(
             cli, "this command only drains the local host; use skein drain for another host");
-    if (a.timeout != NULL && duration_parse("--timeout", a.timeout, 86400, &seconds, err) < 0)
+    bool is_auto = text_is(a.timeout, "auto");
+    if (a.timeout != NULL && !is_auto &&
+        duration_parse("--timeout", a.timeout, 86400, &seconds, err) < 0)
         return cli_usage(cli, "%s", err->msg);
     if (a.at_shutdown && !system_stops())
         return 0;
-    int rc = a.cancel ? tell_agent(cli, SIGUSR2, err) : vacate(cli, seconds * 1000, err);
+    struct drain_limits limits = {.total = seconds * 1000, .stall = seconds == 0 ? STALLED_MS : 0};
+    if (is_auto)
+        limits = choose_shutdown_limits();
+    int rc = a.cancel ? tell_agent(cli, SIGUSR2, err) : vacate(cli, limits, err);
     if (a.at_shutdown && !a.cancel)
         stop_agent_before_guests(cli);
     return rc < 0 ? cli_failed(err) : 0;

@@ -115,6 +115,6 @@ chmod 644 "$SIM_FOLDER/own_drain.lua"
 drain_policy_is() { skein api GET /v1/maintenance | jq -e --arg policy "$1" '.policy == $policy'; }
 check "a manual policy takes the drains over" skein policy manual --yes "$SIM_FOLDER/own_drain.lua" $(as admin)
 check "and the leader uses it" wait_until 10 drain_policy_is own_drain
-check "hv3 still empties itself of $(runs_on hv3)" eval '[ "$(runs_on hv3)" != 0 ] && sim skein hv3 vacate --timeout 5m && [ "$(runs_on hv3)" = 0 ]'
+check "hv3 still empties itself of $(runs_on hv3)" eval '[ "$(runs_on hv3)" != 0 ] && sim skein hv3 vacate --timeout auto && [ "$(runs_on hv3)" = 0 ]'
 check "after which drains need approval again" wait_until 10 drain_policy_is own_drain
 check "no guest has stopped" all_guests_well
