@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/ctl/report/bundle_qemu_log.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/fd.h"
 #include "proto/base/process.h"
@@ -62,11 +63,18 @@ static unsigned journal(const char *directory, const char *host, const json_t *r
     return 1;
 }
 
-/* The end of a log; one that is not there is not missed. */
-static void tail(const char *from, const char *directory, const char *name)
+static void copy_log(FILE *in, FILE *out)
 {
     char bytes[4096];
     size_t n;
+    while ((n = fread(bytes, 1, sizeof bytes, in)) > 0)
+        fwrite(bytes, 1, n, out);
+}
+
+/* The end of a log; one that is not there is not missed. */
+static void tail(const char *from, const char *directory, const char *name,
+                 void (*copy)(FILE *in, FILE *out))
+{
     _cleanup_(fclosep) FILE *in = fopen(from, "re");
     if (in == NULL)
         return;
@@ -74,21 +82,21 @@ static void tail(const char *from, const char *directory, const char *name)
     _cleanup_(fclosep) FILE *out = fopen(path, "we");
     if (fseek(in, -TAIL, SEEK_END) < 0)
         rewind(in);
-    while (out != NULL && (n = fread(bytes, 1, sizeof bytes, in)) > 0)
-        fwrite(bytes, 1, n, out);
+    if (out != NULL)
+        copy(in, out);
 }
 
 unsigned bundle_logs(const char *directory, const char *host, const json_t *report)
 {
     _cleanup_(freep) char *libvirtd = xasprintf("%s-libvirtd.txt", host);
-    tail(LIBVIRT_LOGS "/libvirtd.log", directory, libvirtd);
+    tail(LIBVIRT_LOGS "/libvirtd.log", directory, libvirtd, copy_log);
     JSON_EACH (move, json_object_get(report, "moves")) {
         const char *vm = text_or(move, "vm", "");
         if (vm[0] == '\0' || vm[0] == '.' || strchr(vm, '/') != NULL)
             continue;
         _cleanup_(freep) char *from = xasprintf(LIBVIRT_LOGS "/qemu/%s.log", vm);
         _cleanup_(freep) char *name = xasprintf("%s-qemu-%s.txt", host, vm);
-        tail(from, directory, name);
+        tail(from, directory, name, bundle_copy_qemu_log);
     }
     return journal(directory, host, report);
 }

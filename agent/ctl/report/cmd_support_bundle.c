@@ -169,6 +169,17 @@ static void put_form(FILE *f, const json_t *report)
 
 /* ---- all of it ---- */
 
+/* The start of a new VM has that VM's XML, which can contain secrets. */
+static int plan_part(struct bundle *b, const char *path, struct err *err)
+{
+    _cleanup_json_ json_t *doc = ask(b, path, "plan.json");
+    JSON_EACH (step, json_at(doc, "body.steps"))
+        JSON_EACH (action, json_at(step, "actions"))
+            if (json_object_del(action, "definition") == 0)
+                json_object_set_new(doc, "definitions_withheld", json_true());
+    return doc != NULL ? write_part(b, "plan.json", put_json, doc, err) : 0;
+}
+
 /* Digests are hexadecimal; anything else never becomes part of a path. */
 static int snapshot_part(struct bundle *b, const json_t *report, struct err *err)
 {
@@ -223,7 +234,7 @@ static int collect(struct bundle *b, const char *plan, struct err *err)
     int rc = write_part(b, "report.json", put_json, report, err);
     text_tidy_json(&report);
     if (rc == 0)
-        rc = fetch(b, plan_path, "plan.json", err);
+        rc = plan_part(b, plan_path, err);
     if (rc == 0)
         rc = snapshot_part(b, report, err);
     if (rc == 0)
@@ -314,8 +325,8 @@ CLI_COMMAND(
     "host's audit records, status and doctor findings; the logs of the agent, libvirtd and QEMU;\n"
     "and a partly filled post-mortem template. The name of each host-specific file starts with\n"
     "the host's name.\n\n"
-    "The bundle contains VM names. A new VM's XML in the plan, and the command line in a QEMU\n"
-    "log, can contain that VM's secrets, so review them before you share the bundle.\n\n",
+    "The bundle contains VM names. It omits a new VM's XML, and those parts of QEMU's command\n"
+    "line that can contain secrets.\n\n",
     OPTION("--ssh", a.others, "also collect the files from the plan's other hosts through ssh"),
     OPTION("--to DIRECTORY", a.to,
            "the output directory (default: skein-support or skein-PLAN); without\n"

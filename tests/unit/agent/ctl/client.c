@@ -2,6 +2,8 @@
  * is printed is compared whole, so that a change of it is seen. */
 #include "tests/unit/agent/ctl/canned_plan.h"
 
+#include "agent/ctl/report/bundle_qemu_log.h"
+
 /* ---- reading ---- */
 
 static void test_status(void **unused _unused_)
@@ -445,7 +447,9 @@ static void test_support_bundle(void **unused _unused_)
     _cleanup_(freep) char *line = xasprintf("support-bundle --to %s 123456789abc", directory);
     answer_with("GET", "/v1/status", 200, "{\"host\":\"hv1\"}");
     assert_int_equal(skein(line), 1); /* no such plan: nothing is written */
-    answer_with("GET", "/v1/plans/123456789abc", 200, "{\"id\":\"123456789abc\"}");
+    answer_with("GET", "/v1/plans/123456789abc", 200,
+                "{\"id\":\"123456789abc\",\"body\":{\"steps\":[{\"actions\":"
+                "[{\"definition\":\"<domain/>\"}]}]}}");
     answer_with("GET", "/v1/snapshots/00ff", 200, "{\"schema\":\"skein.snapshot/1\"}");
     answer_with(
         "GET", "/v1/plans/123456789abc/report", 200,
@@ -462,6 +466,7 @@ static void test_support_bundle(void **unused _unused_)
                 "{\"seq\":2,\"record\":{\"plan\":\"other\",\"event\":\"b\"}}]}");
     assert_int_equal(skein(line), 0); /* what is not canned is missing, and said */
     assert_file_has(directory, "plan.json", "123456789abc");
+    assert_file_has(directory, "plan.json", "{}"); /* the action, without its definition */
     assert_file_has(directory, "report.json", "\"too long\"");
     assert_file_has(directory, "report.html", "web1");
     assert_file_has(directory, "snapshot.json", "skein.snapshot/1");
@@ -495,6 +500,31 @@ static void test_support_bundle(void **unused _unused_)
     assert_file_has(directory, "plan.json", "123456789abc");
     _cleanup_(freep) char *remove_all = xasprintf("rm -r %s", directory);
     assert_int_equal(system(remove_all), 0);
+}
+
+static void test_support_bundle_hides_qemu_arguments(void **unused _unused_)
+{
+    char log[] = "ken=1' \\\n"
+                 "2026-11-22 01:30:00.000+0000: starting up libvirt version: 9.0.0\n"
+                 "TOKEN=2 \\\n"
+                 "-cpu qemu64 \\\n"
+                 "-append 'token=3\n"
+                 "token=4' \\\n"
+                 "-fw_cfg name=opt/a,string=5 \\\n"
+                 "-msg timestamp=on\n"
+                 "qemu: Assertion failed.\n";
+    _cleanup_(freep) char *text = NULL;
+    size_t len;
+    FILE *in = fmemopen(log, strlen(log), "r"), *out = open_memstream(&text, &len);
+    bundle_copy_qemu_log(in, out);
+    fclose(in);
+    fclose(out);
+    assert_string_equal(text, "(hidden)\n"
+                              "2026-11-22 01:30:00.000+0000: starting up libvirt version: 9.0.0\n"
+                              "(hidden)\n"
+                              "-cpu qemu64 \\\n"
+                              "(hidden)\n"
+                              "qemu: Assertion failed.\n");
 }
 
 static void test_audit(void **unused _unused_)
@@ -777,6 +807,7 @@ int main(void)
         TEST(test_report_as_a_page),
         TEST(test_month),
         TEST(test_support_bundle),
+        TEST(test_support_bundle_hides_qemu_arguments),
         TEST(test_audit),
         TEST(test_events),
         TEST(test_odd_answers),
