@@ -169,9 +169,10 @@ static json_t *last_seen_json(const struct api_context *c, const Skein__HostReco
 static json_t *host_json(const struct api_context *c, const Skein__HostRecord *h)
 {
     const struct view_host *seen = view_find(c->view, h->host);
-    return json_pack("{s:s, s:b, s:b, s:o, s:o, s:o, s:b, s:o}", "host", h->host, "reachable",
-                     seen != NULL && !remembered_host(seen, c->step->conf), "agent_stopped",
-                     view_agent_was_stopped(seen), "loss",
+    bool is_asleep = reports_judge_by_name(c->view, c->state, c->step, h->host) == CONDITION_ASLEEP;
+    return json_pack("{s:s, s:b, s:b, s:b, s:o, s:o, s:o, s:b, s:o}", "host", h->host, "reachable",
+                     seen != NULL && !remembered_host(seen, c->step->conf), "in_standby", is_asleep,
+                     "agent_stopped", view_agent_was_stopped(seen), "loss",
                      ha_is_lost(h) ? json_integer((json_int_t)h->loss) : json_null(), "lost_at",
                      canon_time(h->lost_at_ms), "last_seen_at", last_seen_json(c, h, seen),
                      "proven", ha_is_proven_lost(h), "last_proof", proof_json(h->proof));

@@ -11,7 +11,8 @@
  *
  * A VM that has left with its disks has a record. A tool on this host may then miss the VM and
  * create it again, so the hook refuses another VM of that name while the cluster has the first. It
- * refuses the same UUID while the inventory has the VM on another host that is reachable.
+ * refuses the same UUID while the inventory has the VM on another host that is reachable or
+ * in standby.
  *
  * While this host has an overlay from a move (agent/io/libvirt/storage/overlay.h), the hook refuses
  * a VM that would use its disk without it. That needs only the file records, and no agent. */

@@ -14,6 +14,7 @@
 #include "agent/io/host/storage/file_records.h"
 #include "agent/io/hypervisor/start_gate.h"
 #include "planner/core/model/manager.h"
+#include "proto/base/fd.h"
 #include "proto/base/hash.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
@@ -313,21 +314,32 @@ static bool check_namesake_is_gone(const struct gate_vm *vm, const char *uuid)
     return false;
 }
 
-/* Returns false if another host has this departed VM. Without an answer the VM starts, because a
- * restore after a failure must not depend on the agent or on a quorum. */
+static bool is_agent_listening(const char *state_dir)
+{
+    _cleanup_(closep) int fd = connect_to_agent(state_dir, OTHER_TIMEOUT_S);
+    return fd >= 0;
+}
+
+/* Returns false if another host may have this departed VM. If the agent gets no answer, the VM
+ * starts, because a restore after a failure must not depend on a quorum. */
 static bool check_not_elsewhere(const struct gate_vm *vm, bool is_returning)
 {
     char answer[ERR_MSG_MAX];
     _cleanup_(freep) char *line =
         xasprintf(START_GATE_ASK_FREE " %s %s\n",
                   is_returning ? START_GATE_ONLY_RUNNING : "defined", vm->uuid);
-    if (!ask_until_yes(vm, line, answer, sizeof answer) || strcmp(answer, START_GATE_YES) == 0)
+    bool answered = ask_until_yes(vm, line, answer, sizeof answer);
+    if (answered && strcmp(answer, START_GATE_YES) == 0)
+        return true;
+    /* A VM that has returned must start with this host, which can precede the agent. */
+    if (!answered && (is_returning || is_agent_listening(vm->state_dir)))
         return true;
     fprintf(stderr,
             "Skein's start gate refuses VM %s: it has moved from this host with its disks, and %s. "
             "A tool may have created the VM again. If you want this copy instead, shut down and "
             "undefine the other one, or run as root: %s\n",
-            vm->name, answer, SHELL("skein-agent --override-start-gate %s", vm->uuid));
+            vm->name, answered ? answer : "skein-agent is not running on this host",
+            SHELL("skein-agent --override-start-gate %s", vm->uuid));
     return false;
 }
 

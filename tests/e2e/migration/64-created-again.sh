@@ -55,7 +55,9 @@ check "another VM moves" moves_away db
 check "and one that will be restored" moves_away wiki
 lab agent stop hv1
 restore() { twin "$1" | virsh_on hv1 create --paused /dev/stdin; }
-check "a restore with the same UUID needs no agent" restore wiki
+check "without an agent, the same UUID is refused" is_refused_with "skein-agent is not running" restore wiki
+lab exec hv1 skein-agent --override-start-gate wiki >/dev/null
+check "until root overrides the gate for the restore" restore wiki
 check "without an agent, a new VM is refused" is_refused_with --override-start-gate create db
 check "root overrides the gate" lab exec hv1 skein-agent --override-start-gate db
 check "the second VM starts" create db

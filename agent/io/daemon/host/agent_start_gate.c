@@ -184,16 +184,16 @@ static char *describe_departed_vm(const struct gate_caller *c, const json_t *ans
     return NULL;
 }
 
-static bool is_reachable(const json_t *inventory, const char *name)
+static bool may_have_failed(const json_t *inventory, const char *name)
 {
     JSON_EACH (host, json_object_get(inventory, "hosts"))
         if (json_path_equals(host, "host", name))
-            return json_path_is_true(host, "reachable");
-    return false;
+            return !json_path_is_true(host, "reachable") && !json_path_is_true(host, "in_standby");
+    return true;
 }
 
 /* Returns NULL unless the answer to GET /v1/ha shows the VM on another host. A VM that is down or
- * whose host is unreachable may need a restore. Unlike the list of VMs, the inventory does not
+ * whose host has failed may need a restore. Unlike the list of VMs, the inventory does not
  * follow a second definition. */
 static char *describe_other_copy(const struct gate_caller *c, const json_t *inventory)
 {
@@ -201,7 +201,7 @@ static char *describe_other_copy(const struct gate_caller *c, const json_t *inve
         if (!json_path_equals(vm, "uuid", c->departed))
             continue;
         const char *host = text_of(vm, "host");
-        if (strcmp(host, c->socket->agent->config->host) == 0 || !is_reachable(inventory, host))
+        if (strcmp(host, c->socket->agent->config->host) == 0 || may_have_failed(inventory, host))
             return NULL;
         if (json_path_equals(vm, "availability", "down") ||
             json_path_equals(vm, "availability", "unknown"))
