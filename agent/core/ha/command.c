@@ -72,12 +72,6 @@ int ha_command_read(const struct trust_command *c, struct ha_command *ret, struc
 {
     memset(ret, 0, sizeof *ret);
     int verb = command_validate(c, FAMILY_HA, ret->reason, err);
-    if (verb == -ERR_DENIED) {
-        const struct command_row *row = command_find_definition_by_type(command_type(c), NULL);
-        return err_set(err, ERR_DENIED, "%s may not sign \"%s\": it requires the role %s",
-                       c->person, row->type,
-                       row->roles == BY_ADMIN ? "admin" : "operator or admin");
-    }
     if (verb < 0)
         return verb;
     ret->verb = (enum ha_verb)verb;

@@ -697,7 +697,7 @@ static void commands_need_their_role(void **arg)
 {
     struct fixture *f = *arg;
     assert_err(sign_as(f, TRUST_OPERATOR, "{\"type\": \"ha-disable\"}"), &f->err, ERR_DENIED,
-               "requires the role admin");
+               "requires the admin role");
     assert_err(
         sign_as(f, TRUST_APPROVER, "{\"type\": \"ha-confirm\", \"host\": \"a\", \"loss\": 1}"),
         &f->err, ERR_DENIED, "operator or admin");
