@@ -52,5 +52,5 @@ measure holds /v1/holds
 [ -z "$plan" ] || measure plan "/v1/plans/$plan"
 measure "preview of a hold" /v1/commands/check "{\"command\": {\"type\": \"hold\", \"uuid\": \"$uuid\", \"seconds\": 3600}}"
 measure "preview of a migration" /v1/previews "{\"kind\": \"moves\", \"moves\": [{\"vm\": \"$uuid\", \"to\": \"$other\"}]}"
-measure "preview of power saving" /v1/power/preview "{}"
 measure "preview of a drain" /v1/previews "{\"kind\": \"drain\", \"hosts\": [\"$host\"]}"
+measure "preview of power saving" /v1/power/preview "{}"

@@ -29,6 +29,7 @@ by() { skein "${@:2}" $(as "$1"); }
 eventually() { wait_until 240 eval "${*@Q} || ! sleep 1"; }
 hosts_are() { world | jq -ce --arg room "dc/$1" ".hosts | map(select(.failure_domain | startswith(\$room))) | map({name, power, running, inlet_celsius}), ($2)"; }
 incidents_are() { skein status -o json | jq -e --argjson n "$1" '[.health[] | select(.code | test("_HOT_|COOLING"))] | ., map(.code) == [range($n) | "SKEIN_COOLING_FAILURE"]'; }
+fates_are() { skein api GET /v1/incidents | jq -ce ".cooling | ., ($1)"; }
 running_vms_are() { hosts_are "" "map(.running) | add == $1"; }
 was_woken() { skein plan list -o json | jq -e 'any(.plans[]; .state == "SUCCEEDED" and (.reason | contains("hosts return")))'; }
 three_hosts_sleep() {
@@ -55,6 +56,8 @@ sim ctl cooling dc/a off
 check "by day: one incident is reported" eventually incidents_are 1
 check "room a is emptied, and two of its hosts are powered down" eventually hosts_are a \
     'all(.running == 0) and (map(select(.power == "standby")) | length == 2)'
+check "the incident names its VMs as safe, and these hosts" eventually fates_are \
+    '(.vms | length > 0 and all(.fate == "safe")) and (.powered_off | length == 2)'
 check "which is still one incident" incidents_are 1
 sim ctl cooling dc/a on
 check "the incident ends" eventually incidents_are 0
@@ -80,6 +83,8 @@ sim ctl cooling dc off
 check "without a cool room, one VM stops" eventually running_vms_are 8
 check "skein cooling reports the failure" prints "The cooling has failed" skein cooling
 check "which is the marked one" prints nowhere guest_host vm0
+check "the incident names it, and calls no VM safe because of an earlier one" eventually fates_are \
+    '[.vms[] | select(.fate != "exposed") | "\(.name) \(.fate)"] == ["vm0 stopped"]'
 sim ctl cooling dc on
 check "it starts when the air has stayed cool" eventually running_vms_are 9
 check "no other VM has restarted" eval 'world | jq -e "all(.guests[]; .starts == 1 or .name == \"vm0\")"'
