@@ -1,6 +1,7 @@
 #include "agent/ctl/common/cli.h"
 
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/dry_run.h"
 #include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
 #include "planner/worker/api/zone.h"
@@ -37,6 +38,8 @@ int cli_plan_id(const struct cli *cli, const char *id)
 
 int cli_failed(const struct err *err)
 {
+    if (dry_run_take_success(err))
+        return 0;
     _cleanup_(freep) char *local = local_time_convert(err->msg);
     _cleanup_(freep) char *message = text_escape(local); /* an agent's words */
     fflush(stdout);

@@ -54,7 +54,8 @@ struct cli {
 int cli_leading(int argc, char **argv);
 /* Wrong usage, said on stderr: returns 2. */
 int cli_usage(const struct cli *cli, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-/* "error: CODE: message" on stderr: returns 1, or 3 for what is not possible here. */
+/* "error: CODE: message" on stderr: returns 1, or 3 for what is not possible here.
+ * For the end of a dry run (dry_run.h), it prints nothing and returns 0. */
 int cli_failed(const struct err *err);
 
 /* Is it a plan's id, or the beginning of one? Anything else never becomes part of a path. 0, or 2:

@@ -5,6 +5,7 @@
 
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli_context.h"
+#include "agent/ctl/common/dry_run.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/unlocked_key.h"
@@ -30,8 +31,9 @@ struct signer {
     char name[NAME_SIZE], key_digest[HASH_HEX_SIZE];
     const char *reason; /* borrowed */
     msec lifetime, backdate;
-    bool is_lifetime_fixed; /* by --lifetime */
-    bool may_ask;           /* there is a terminal, and no --yes */
+    const struct cli *dry_run; /* if set, nothing is signed, and there may be no identity */
+    bool is_lifetime_fixed;    /* by --lifetime */
+    bool may_ask;              /* there is a terminal, and no --yes */
 };
 
 static const char *or_environment(const char *option, const char *variable)
@@ -69,6 +71,10 @@ int sign_check(const struct cli *cli, struct sign_args *args)
 {
     struct err err;
     sign_defaults(cli, args);
+    if (args->dry_run) {
+        args->yes = true;
+        return sign_check_values(cli, args);
+    }
     if (args->key == NULL && cli_context_check(&err) < 0)
         return cli_usage(cli, "%s", err.msg);
     if (args->key == NULL)
@@ -178,7 +184,12 @@ static int open_signer(const struct cli *cli, const struct cluster *known,
 int sign_open(const struct cli *cli, const struct sign_args *args, struct signer **ret,
               struct err *err)
 {
-    return open_signer(cli, NULL, args, ret, err);
+    if (args->dry_run && args->key == NULL)
+        *ret = xmemdup(&(struct signer){.reason = args->reason}, sizeof **ret);
+    else if (open_signer(cli, NULL, args, ret, err) < 0)
+        return -(int)err->code;
+    (*ret)->dry_run = args->dry_run ? cli : NULL;
+    return 0;
 }
 
 int sign_load_signer_without_agent(const struct cluster *cluster, const struct sign_args *args,
@@ -281,6 +292,10 @@ int sign_seal_for(const struct signer *signer, msec needed, json_t *command, cha
     if (getrandom(nonce, sizeof nonce, 0) != (ssize_t)sizeof nonce)
         return err_set(err, ERR_IO, "cannot get random numbers: %m");
     add_reason(signer, command);
+    if (signer->dry_run != NULL) {
+        _cleanup_json_ json_t *commands = json_pack("[O?]", command);
+        return dry_run_end(signer->dry_run, signer, commands, err);
+    }
     return envelope_sign(command, signer->identity, &signer->cluster, args_now() - signer->backdate,
                          signer->backdate + sign_get_lifetime(signer, needed), nonce, ret, err);
 }
@@ -299,6 +314,8 @@ int sign_seal_batch(const struct signer *signer, const json_t *steps, char **ret
         json_array_append(commands, json_at(step, "command"));
         lifetimes[i] = signer->backdate + sign_get_lifetime(signer, number_at(step, "needed_ms"));
     }
+    if (signer->dry_run != NULL)
+        return dry_run_end(signer->dry_run, signer, commands, err);
     return envelope_sign_batch(commands, signer->identity, &signer->cluster,
                                args_now() - signer->backdate, lifetimes, nonces, ret, err);
 }

@@ -11,6 +11,7 @@ struct sign_args {
     const char *key, *certificate, *passphrase_file, *reason, *lifetime;
     int lifetime_default, lifetime_max; /* seconds; 0: an hour, 31 days */
     int backdate; /* seconds by which the signature is backdated, for slow clocks */
+    bool dry_run; /* see dry_run.h */
     bool yes;     /* what would be asked is not */
 };
 
@@ -29,6 +30,10 @@ struct sign_args {
                "how long your signature is valid, such as 30m (default: 1h,\n"                     \
                "or longer if the work or the command requires it)"),                               \
         OPTION_SHORT('y', "--yes", (a).yes, "do not ask for confirmation")
+/* For a command that changes nothing before its first signature, and signs only once. */
+#define DRY_RUN_OPTION(a)                                                                          \
+    OPTION("--dry-run", (a).dry_run,                                                               \
+           "show the command and the leader's preview, without signing it")
 #define SIGNED_BY(a) SIGNING_OPTIONS(a), CHECK_SIGNER(a)
 
 /* Takes the key, the certificate and the passphrase file from variables or from the context, if no

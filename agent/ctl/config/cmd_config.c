@@ -360,7 +360,7 @@ static CLI_COMMAND(
     "usage: skein config unset [OPTION]... KEY...\n\n"
     "Remove cluster settings. Each host then uses the value in its agent.conf, or the default.\n"
     "Requires the admin role.\n\n",
-    SIGNED_BY(sign), EXAMPLES("  skein config unset notices.to.oncall\n"))
+    DRY_RUN_OPTION(sign), SIGNED_BY(sign), EXAMPLES("  skein config unset notices.to.oncall\n"))
 {
     _cleanup_json_ json_t *values = json_object();
     for (int i = 0; i < cli->n_operands; i++)

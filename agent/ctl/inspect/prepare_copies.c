@@ -76,7 +76,7 @@ static void choose_destinations(struct preparation *p, const json_t *vms, const 
         struct err err;
         const json_t *vm =
             json_find_object_by_string(json_object_get(vms, "vms"), "uuid", text_of(row, "uuid"));
-        if (placement_destination(p->cli, vm, true, &to, &err) < 0) {
+        if (placement_destination(p->cli, vm, true, true, &to, &err) < 0) {
             json_put_string(row, "error", err.msg);
             continue;
         }

@@ -77,7 +77,7 @@ CLI_COMMAND(
     "operator, approver or admin role.\n\n"
     "A freeze also suspends high availability: a failed host is not fenced, and its VMs are not\n"
     "restarted. Only you or an admin can end your freeze early.\n\n",
-    SIGNING_OPTIONS(a.sign),
+    DRY_RUN_OPTION(a.sign), SIGNING_OPTIONS(a.sign),
     OPTION("--for TIME", a.time, "the duration, such as 90s, 30m, 2h or 7d (at most 30 days)"),
     OPTION("--keep-ha", a.keeps_ha,
            "leave high availability working; wake-ups for load still stop"),
@@ -125,7 +125,7 @@ CLI_COMMAND(
     "usage: skein unfreeze [--key FILE] [--reason TEXT] [FREEZE]\n\n"
     "End the freeze with this ID, or all freezes if no ID is given. Only the user who created a\n"
     "freeze, or an admin, can end it.\n\n",
-    SIGNED_BY(sign), HELP_ENTRY("-o json", "print the agent's response"),
+    DRY_RUN_OPTION(sign), SIGNED_BY(sign), HELP_ENTRY("-o json", "print the agent's response"),
     EXAMPLES("  skein unfreeze\n"
              "  skein unfreeze 3f2a9c1b7d10\n"))
 {
@@ -188,7 +188,7 @@ CLI_COMMAND(
     "A local hold is for backup scripts on the VM's host. It needs access to libvirt, but no key.\n"
     "No plan overrides a local hold. A VM that got an overlay while it was running waits in the\n"
     "same way, until the overlay is committed.\n\n",
-    SIGNING_OPTIONS(a.sign),
+    DRY_RUN_OPTION(a.sign), SIGNING_OPTIONS(a.sign),
     OPTION("--for TIME", a.time, "the duration, such as 90s, 30m, 2h or 7d (at most 365 days)"),
     OPTION("--release", a.release, "end the hold; skein vm release also ends cooldowns"),
     OPTION("--list", a.lists, "list the active holds; skein vm holds also lists cooldowns"),
@@ -208,6 +208,8 @@ CLI_COMMAND(
         return cli_usage(cli, "--ignore-overlays needs --local and --for TIME");
     if (cli->n_operands > 1 && (a.local || a.release))
         return cli_usage(cli, "--local and --release take one VM; try: skein vm release VM...");
+    if (a.local && a.sign.dry_run)
+        return cli_usage(cli, "--dry-run cannot be used with --local");
     if (a.local && a.lists)
         return cli_usage(cli, "skein vm holds lists the local holds");
     if (a.lists)
@@ -250,9 +252,11 @@ CLI_COMMAND(
     "A hold in the VM's metadata is ignored until its time changes. Requires the\n"
     "operator, approver or admin role. Only an admin can end another user's hold.\n\n",
     OPTION("--local", a.local, "on the VM's host: end the local hold of a backup script"),
-    SIGNING_OPTIONS(a.sign), EXAMPLES("  skein vm release db1\n"))
+    DRY_RUN_OPTION(a.sign), SIGNING_OPTIONS(a.sign), EXAMPLES("  skein vm release db1\n"))
 {
     int status = 0;
+    if (a.local && a.sign.dry_run)
+        return cli_usage(cli, "--dry-run cannot be used with --local");
     if (!a.local)
         return sign_check(cli, &a.sign) != 0 ? 2 : vm_holds_release(cli, &a.sign, err);
     for (int i = 0; i < cli->n_operands; i++) {
@@ -278,7 +282,8 @@ CLI_COMMAND(
     "             disk.\n"
     "  tls        TLS encrypts the migration. Without it, anyone on the network can read the VM's\n"
     "             memory. You must request each such migration with skein migrate --no-tls.\n\n",
-    SIGNING_OPTIONS(a.sign), OPTION("--without WHAT", a.without, "disk-lock, tls or disk-lock,tls"),
+    DRY_RUN_OPTION(a.sign), SIGNING_OPTIONS(a.sign),
+    OPTION("--without WHAT", a.without, "disk-lock, tls or disk-lock,tls"),
     OPTION("--for TIME", a.time, "the duration, such as 90s, 30m, 2h or 7d (at most 365 days)"),
     OPTION("--end", a.ends, "end the VM's exception"),
     OPTION("--list", a.lists, "list the active exceptions"),

@@ -103,7 +103,7 @@ static CLI_COMMAND(
     OPTION("--power-on", a.power_on,
            "always power a fenced host on again (default: only for VMs that\n"
            "cannot restart elsewhere)"),
-    SIGNING_OPTIONS(a.sign),
+    DRY_RUN_OPTION(a.sign), SIGNING_OPTIONS(a.sign),
     EXAMPLES("  skein ha enable\n"
              "  skein ha enable --tag tier=gold --tag critical --yes\n"))
 {
@@ -169,7 +169,8 @@ static CLI_COMMAND(
     "and the cluster keeps its inventory of VMs. Requires the admin role.\n\n"
     "Protected VMs that are down stay down, unless skein cluster start is still starting\n"
     "them. The command names these VMs first. Start each of them with skein vm start.\n\n",
-    SIGNED_BY(sign), EXAMPLES("  skein ha disable --reason \"moving to another data centre\"\n"))
+    DRY_RUN_OPTION(sign), SIGNED_BY(sign),
+    EXAMPLES("  skein ha disable --reason \"moving to another data centre\"\n"))
 {
     return submit(cli, &sign, json_pack("{s:s}", "type", "ha-disable"),
                   "High availability is disabled.");

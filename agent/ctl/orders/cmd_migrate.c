@@ -112,16 +112,18 @@ static int losses_read(const char *list, struct migration_choice *c, struct err 
 }
 
 /* Adds the VMs that must migrate together with this VM to the command, and their data to *mib.
- * If the preview fails, the signed request gets the same refusal. */
-static void add_group(const struct cli *cli, json_t *command, int64_t *mib)
+ * Fails if the leader can make no plan. */
+static int add_group(const struct cli *cli, json_t *command, int64_t *mib, struct err *err)
 {
     _cleanup_json_ json_t *preview = NULL, *with = json_array();
     const char *uuid = text_of(command, "uuid");
     json_t *request =
         json_pack("{s:s, s:[{s:s, s:s}], s:O*}", "kind", "moves", "moves", "vm", uuid, "to",
                   text_of(command, "to"), "parameters", json_at(command, "parameters"));
-    if (preview_fetch_plan(cli, request, &preview, &(struct err){0}) < 0)
-        return;
+    if (preview_fetch_plan(cli, request, &preview, err) < 0)
+        return -(int)err->code;
+    if (text_at(preview, "nothing") != NULL)
+        return err_set(err, ERR_CONFLICT, "%s", text_at(preview, "nothing"));
     JSON_EACH (move, json_at(preview, "moves")) {
         if (strcmp(text_or(move, "uuid", uuid), uuid) == 0)
             continue;
@@ -131,22 +133,25 @@ static void add_group(const struct cli *cli, json_t *command, int64_t *mib)
         json_array_append(with, json_at(move, "uuid"));
     }
     if (json_array_size(with) == 0)
-        return;
+        return 0;
     json_object_set(command, "with", with);
     /* If the group cannot be requested, the refusal for the single VM explains the limits. */
     _cleanup_json_ json_t *result = NULL;
     if (command_check(cli, NULL, command, NULL, &result, &(struct err){0}) == -ERR_INVALID)
         json_object_del(command, "with");
+    return 0;
 }
 
 /* The signature must cover every VM in the plan. Takes ownership of command. */
 static int post_request(const struct cli *cli, const struct signer *signer, const json_t *vm,
-                        json_t *command, json_t **ret, struct err *err)
+                        json_t *command, bool is_dry_run, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *owned = command;
     int64_t mib =
         sat_add(MAX(number_at(vm, "memory_mib"), 0), MAX(number_at(vm, "local_disk_mib"), 0));
-    add_group(cli, command, &mib);
+    /* A signed request gets the same refusal. */
+    if (add_group(cli, command, &mib, err) < 0 && is_dry_run)
+        return -(int)err->code;
     if (command_preview(cli, signer, command, err) < 0)
         return -(int)err->code;
     msec needed = lifetime_for_request(mib, number_at(command, "parameters.bandwidth_mib_s"));
@@ -204,8 +209,8 @@ static int request(const struct cli *cli, const struct sign_args *args,
     if (cli->n_operands > 1 && choice->mode == MIGRATE_OFFLINE)
         placement_warn_of_rules(cli, text_or(vm, "uuid", ""), to);
     if (cli->n_operands == 1 && choice->mode != MIGRATE_STORAGE) {
-        if ((rc = placement_destination(cli, vm, choice->storage != MIGRATE_STORAGE_NONE, &chosen,
-                                        err)) < 0)
+        if ((rc = placement_destination(cli, vm, choice->storage != MIGRATE_STORAGE_NONE,
+                                        !args->dry_run, &chosen, err)) < 0)
             return rc;
         to = chosen;
     }
@@ -215,8 +220,9 @@ static int request(const struct cli *cli, const struct sign_args *args,
         return err_set(err, ERR_INVALID, "the host name is not valid UTF-8 text");
     if (has_settings)
         json_object_set_new(command, "parameters", make_safe_parameters(choice, vm));
-    rc = post_request(cli, *signer, vm, command, ret, err);
-    if (rc < 0 && rc != -ERR_TIMEOUT && chosen != NULL) { /* after a timeout, a plan may follow */
+    rc = post_request(cli, *signer, vm, command, args->dry_run, ret, err);
+    bool has_reserved = chosen != NULL && !args->dry_run;
+    if (rc < 0 && rc != -ERR_TIMEOUT && has_reserved) { /* after a timeout, a plan may follow */
         _cleanup_json_ json_t *released = NULL;
         reservations_ask_release(cli, text_or(vm, "uuid", ""), &released, &(struct err){0});
     }
@@ -277,8 +283,8 @@ CLI_COMMAND(
     OPTION("--storage DISK=POOL", a.args.place,
            "move one disk of a running VM to another storage pool on the same\n"
            "host; the old file is deleted if nothing else uses it"),
-    HELP_TEXT("Incompatible options are refused.\n\n"), SIGNING_OPTIONS(a.sign),
-    WAIT_OPTION(a.wait), WIDE_PLAN_ENTRY,
+    HELP_TEXT("Incompatible options are refused.\n\n"), DRY_RUN_OPTION(a.sign),
+    SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait), WIDE_PLAN_ENTRY,
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein migrate web1 hv3\n"
              "  skein migrate --reason \"noisy neighbour\" --wait web1 hv3\n"

@@ -455,7 +455,7 @@ static CLI_COMMAND(
     OPTION("--minimum N", args.minimum, "for spread: use at least N failure domains or hosts"),
     OPTION("--maximum N", args.maximum, "for at-most: use at most N hosts or failure domains"),
     OPTION("--force", args.force, "continue even if protected VMs could then not be restarted"),
-    SIGNING_OPTIONS(args.sign),
+    DRY_RUN_OPTION(args.sign), SIGNING_OPTIONS(args.sign),
     EXAMPLES("  skein rule set db-apart --off --for 2h\n"
              "  skein rule set db-apart --should\n"
              "  skein rule set db-apart --vms db1,db2,db3\n"))
@@ -501,7 +501,7 @@ static CLI_COMMAND(cmd_rule_remove, struct sign_args, sign,
                    (.name = "rule remove", .formats = CLI_JSON, .min = 1, .max = 1),
                    "usage: skein rule remove [--key FILE] [--cert FILE] [--reason TEXT] NAME\n\n"
                    "Remove a placement rule. Requires the operator or admin role.\n\n",
-                   SIGNED_BY(sign),
+                   DRY_RUN_OPTION(sign), SIGNED_BY(sign),
                    EXAMPLES("  skein rule remove --reason \"one database now\" db-apart\n"))
 {
     return sign_by_name(cli, &sign, "/v1/rules", "rule-remove", "rule", "Removed");

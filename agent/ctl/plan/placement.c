@@ -258,14 +258,16 @@ static int ask_for_migration(const struct cli *cli, const char *uuid, bool copy_
     return placement_ask(cli, request, ret, err);
 }
 
-int placement_destination(const struct cli *cli, const json_t *vm, bool copy_storage, char **ret,
-                          struct err *err)
+int placement_destination(const struct cli *cli, const json_t *vm, bool copy_storage, bool reserves,
+                          char **ret, struct err *err)
 {
     _cleanup_json_ json_t *answer = NULL;
     const char *uuid = text_or(vm, "uuid", ""), *state = text_or(vm, "state", "");
     bool runs = strcmp(state, "running") == 0 || strcmp(state, "paused") == 0;
-    int rc = ask_for_migration(cli, uuid, copy_storage, runs ? MIGRATE_RESERVE_S : 0, &answer, err);
-    if (rc == -ERR_DENIED && runs) /* the connection may have a lesser role than the signing key */
+    int seconds = runs && reserves ? MIGRATE_RESERVE_S : 0;
+    int rc = ask_for_migration(cli, uuid, copy_storage, seconds, &answer, err);
+    if (rc == -ERR_DENIED &&
+        seconds > 0) /* the connection may have a lesser role than the signing key */
         rc = ask_for_migration(cli, uuid, copy_storage, 0, &answer, err);
     if (rc < 0)
         return rc;

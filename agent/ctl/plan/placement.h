@@ -27,10 +27,10 @@ void placement_print_hosts(const json_t *answer, bool all, FILE *to);
  * listing the rejected hosts on stderr if `explain`. */
 int placement_check(const json_t *answer, bool explain, struct err *err);
 
-/* The best host other than the current host for a VM of GET /v1/vms; to be freed. The host is
- * reserved for a running VM. */
-int placement_destination(const struct cli *cli, const json_t *vm, bool copy_storage, char **ret,
-                          struct err *err);
+/* The best host other than the current host for a VM of GET /v1/vms; to be freed. With
+ * `reserves`, the host is reserved for a running VM. */
+int placement_destination(const struct cli *cli, const json_t *vm, bool copy_storage, bool reserves,
+                          char **ret, struct err *err);
 
 /* Prints a warning if a placement rule forbids starting the shut-off VM on the host. */
 void placement_warn_of_rules(const struct cli *cli, const char *uuid, const char *host);

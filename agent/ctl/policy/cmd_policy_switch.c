@@ -60,7 +60,8 @@ CLI_COMMAND(
     "Switch a policy off. It is no longer evaluated, and its plans start no further migrations.\n"
     "The policy keeps its version, its parameters and the limits of its automation. Requires the\n"
     "operator, approver or admin role.\n\n",
-    SIGNED_BY(sign), EXAMPLES("  skein policy off --reason \"moves too much\" balance\n"))
+    DRY_RUN_OPTION(sign), SIGNED_BY(sign),
+    EXAMPLES("  skein policy off --reason \"moves too much\" balance\n"))
 {
     _cleanup_json_ json_t *record = NULL;
     if (order_limits_record(cli, cli->operands[0], &record, err) < 0)
@@ -90,11 +91,12 @@ CLI_COMMAND(
     "plans\n"
     "of policies start no further ones. Users' migrations, drains, rolling updates and high\n"
     "availability keep working. Requires the operator, approver or admin role.\n\n",
-    SIGNED_BY(sign), EXAMPLES("  skein policy pause --reason \"storage incident\"\n"))
+    DRY_RUN_OPTION(sign), SIGNED_BY(sign),
+    EXAMPLES("  skein policy pause --reason \"storage incident\"\n"))
 {
     int rc = sign_for_all(cli, &sign, "policy-pause",
                           "All policies are paused until you run: skein policy resume", err);
-    if (rc != 0)
+    if (rc != 0 || sign.dry_run)
         return rc;
     consequences_print(cli, RESTRICTION_POLICY_PAUSE);
     note_standby(cli);
@@ -106,7 +108,7 @@ CLI_COMMAND(
     "usage: skein policy resume [--reason TEXT]\n\n"
     "End skein policy pause. Each policy continues in the state that it had. Only the user who\n"
     "paused the policies, or an admin, can resume them.\n\n",
-    SIGNED_BY(sign), EXAMPLES("  skein policy resume\n"))
+    DRY_RUN_OPTION(sign), SIGNED_BY(sign), EXAMPLES("  skein policy resume\n"))
 {
     return sign_for_all(cli, &sign, "policy-resume", "The policies are resumed.", err);
 }

@@ -1,10 +1,10 @@
 /* skein power pause and skein power resume. */
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/consequences.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/power/commands.h"
-#include "agent/ctl/power/steps.h"
 #include "planner/core/energy.h"
 #include "proto/base/clock.h"
 #include "proto/canon.h"
@@ -36,15 +36,14 @@ static int parse_end(const struct pause_args *a, msec *ret, struct err *err)
     return 0;
 }
 
-/* Sets the end of the pause, or removes it if `until` is NULL. Returns the exit status. */
-static int set_end(const struct cli *cli, const struct sign_args *sign, const char *until)
+/* Sets the end of the pause, or removes it if `until` is NULL. */
+static int set_end(const struct cli *cli, struct sign_args sign, const char *until, struct err *err)
 {
-    struct steps s = {.cli = cli, .sign = *sign};
-    s.sign.yes = true;
-    json_t *words = until != NULL
-                        ? json_pack("[s, s, s, s]", "config", "set", ENERGY_PAUSE_KEY, until)
-                        : json_pack("[s, s, s]", "config", "unset", ENERGY_PAUSE_KEY);
-    return steps_run(&s, cmd_config, words) ? 0 : 1;
+    _cleanup_json_ json_t *response = NULL;
+    json_t *command =
+        json_pack("{s:s, s:{s:s?}}", "type", "config-set", "values", ENERGY_PAUSE_KEY, until);
+    sign.yes = true;
+    return sign_previewed(cli, &sign, command, "/v1/config", &response, err);
 }
 
 CLI_COMMAND(
@@ -57,7 +56,8 @@ CLI_COMMAND(
     "air\n"
     "or has the tag standby=keep. Requires the admin role.\n\n",
     OPTION("--until TIME", a.until, "the end, such as 08:00, \"mon 06:00\" or 2027-03-01"),
-    OPTION("--for TIME", a.duration, "the duration, such as 12h or 3d"), SIGNING_OPTIONS(a.sign),
+    OPTION("--for TIME", a.duration, "the duration, such as 12h or 3d"), DRY_RUN_OPTION(a.sign),
+    SIGNING_OPTIONS(a.sign),
     EXAMPLES("  skein power pause --until 08:00    # skip the coming night\n"
              "  skein power pause --for 3d --reason \"month-end batch\"\n"))
 {
@@ -68,8 +68,8 @@ CLI_COMMAND(
     if (parse_end(&a, &until, err) < 0)
         return cli_usage(cli, "%s", err->msg);
     _cleanup_json_ json_t *doc = json_pack("{s:s}", "paused_until", TIME_TEXT(until));
-    if ((status = set_end(cli, &a.sign, text_of(doc, "paused_until"))) != 0)
-        return status;
+    if (set_end(cli, a.sign, text_of(doc, "paused_until"), err) < 0)
+        return cli_failed(err);
     status = cli_print_result(cli, doc,
                               "Power saving is paused until %s. The hosts in standby wake now.\n"
                               "To end the pause early, run: skein power resume\n",
@@ -81,13 +81,13 @@ CLI_COMMAND(
 CLI_COMMAND(cmd_power_resume, struct pause_args, a, (.name = "power resume", .formats = CLI_JSON),
             "usage: skein power resume\n\n"
             "End a pause of power saving early. Requires the admin role.\n\n",
-            SIGNING_OPTIONS(a.sign), EXAMPLES("  skein power resume\n"))
+            DRY_RUN_OPTION(a.sign), SIGNING_OPTIONS(a.sign), EXAMPLES("  skein power resume\n"))
 {
     int status = sign_check(cli, &a.sign);
     if (status != 0)
         return status;
-    if ((status = set_end(cli, &a.sign, NULL)) != 0)
-        return status;
+    if (set_end(cli, a.sign, NULL, err) < 0)
+        return cli_failed(err);
     _cleanup_json_ json_t *doc = json_pack("{s:n}", "paused_until");
     return cli_print_result(cli, doc, "Power saving is no longer paused.\n");
 }
