@@ -250,6 +250,16 @@ destination_dies() {
     check "it is not restarted" eval 'is_writing staying1 && booted 1 staying1'
 }
 
+stopped_on_source() {
+    begin_migration stopped1 hv2 hv3
+    fail_host hv3
+    virsh_on hv2 destroy stopped1
+    wait_until 20 vm_has stopped1 '(.holders | length) == 1'
+    confirm hv3
+    check "a VM that is stopped before the destination's proof stays off" wait_until 20 vm_has stopped1 '.availability == "stopped"'
+    check "it has not been restarted" booted 1 stopped1
+}
+
 # postcopy_breaks NAME FROM TO: hv3 dies after the switch to post-copy.
 postcopy_breaks() {
     begin_migration "$@" --postcopy --postcopy-bandwidth 1
@@ -265,7 +275,7 @@ postcopy_destination_dies() { postcopy_breaks split2 hv2 hv3; }
 incidents=site_power_loss
 [ "${SKEIN_TEST_FORM-}" != nightly ] || incidents="stalled_storage held_lock local_tpm dying_leader too_little_capacity failing_starts
     source_dies destination_dies postcopy_source_dies postcopy_destination_dies steering_policy hanging_policy site_power_loss
-    tag_rules standby_host"
+    tag_rules stopped_on_source standby_host"
 
 agents_of_own 3
 wait_until 10 admin ha enable --yes
