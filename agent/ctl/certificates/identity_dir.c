@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/common/wait_loop.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"

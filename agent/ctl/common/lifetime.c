@@ -1,6 +1,5 @@
 #include "agent/ctl/common/lifetime.h"
 
-#include "agent/ctl/common/cli.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/window.h"
 #include "proto/canon.h"

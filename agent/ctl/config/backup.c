@@ -3,7 +3,6 @@
 #include "agent/ctl/config/cmd_config_file.h"
 #include "agent/ctl/config/difference.h"
 #include "proto/base/shell.h"
-#include "proto/codec.h"
 #include "proto/json_write.h"
 
 static json_t *parse_bytes(const ProtobufCBinaryData *bytes)

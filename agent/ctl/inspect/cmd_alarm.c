@@ -6,7 +6,6 @@
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/inspect/health_view.h"
 #include "agent/ctl/inspect/measurements.h"
-#include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
 #include "proto/finding.h"
 #include "proto/json_write.h"

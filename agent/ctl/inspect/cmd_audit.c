@@ -8,7 +8,6 @@
 #include "agent/ctl/inspect/cmd_audit_archive.h"
 #include "agent/ctl/inspect/record.h"
 #include "agent/ctl/show/table.h"
-#include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
 #define PAGE 500      /* entries asked for at once by prove */

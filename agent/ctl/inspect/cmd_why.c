@@ -3,7 +3,6 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/show/local_time.h"
-#include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
 #define REASONS_MAX 9 /* the output has ten lines, including the suggested command */

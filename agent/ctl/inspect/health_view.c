@@ -2,7 +2,6 @@
 
 #include "agent/ctl/inspect/measurements.h"
 #include "agent/ctl/show/local_time.h"
-#include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 #include "proto/finding.h"
 

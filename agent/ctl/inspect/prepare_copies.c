@@ -1,6 +1,5 @@
 #include "agent/ctl/inspect/prepare_copies.h"
 
-#include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/inspect/host_files.h"

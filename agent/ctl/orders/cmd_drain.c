@@ -9,7 +9,6 @@
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/orders/site_drain.h"
 #include "agent/ctl/plan/plan_series.h"
-#include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/wait.h"
 #include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/table.h"

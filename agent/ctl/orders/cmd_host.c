@@ -10,7 +10,6 @@
 #include "agent/ctl/orders/force.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/orders/restore_follow.h"
-#include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 

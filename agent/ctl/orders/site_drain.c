@@ -9,7 +9,6 @@
 #include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/orders/drain_shut_off.h"
-#include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"

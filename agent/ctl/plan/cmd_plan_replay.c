@@ -13,7 +13,6 @@
 #include "planner/worker/policy_file.h"
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
-#include "tls/pki/file.h"
 
 struct run {
     const struct cli *cli;

@@ -5,7 +5,6 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/lifetime.h"
-#include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/plan/plan_doc.h"

@@ -1,7 +1,6 @@
 #include "agent/ctl/plan/reservations.h"
 
 #include "agent/ctl/show/table.h"
-#include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
 static char *memory_cell(const json_t *row)

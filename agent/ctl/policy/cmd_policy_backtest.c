@@ -10,7 +10,6 @@
 #include "agent/ctl/policy/estimate.h"
 #include "agent/ctl/policy/load_files.h"
 #include "agent/ctl/policy/policy_prompt.h"
-#include "agent/ctl/show/text.h"
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"

@@ -13,7 +13,6 @@
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
-#include "tls/pki/file.h"
 
 static void print_hooks(const json_t *health)
 {

@@ -9,7 +9,6 @@
 #include "agent/ctl/policy/policy_values.h"
 #include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/table.h"
-#include "agent/ctl/show/text.h"
 #include "planner/core/model/settings.h"
 #include "planner/worker/worker.h"
 #include "proto/base/shell.h"

@@ -4,7 +4,6 @@
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/common/windows.h"
 #include "agent/ctl/policy/policy_held.h"
-#include "agent/ctl/show/text.h"
 #include "proto/base/names.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"

@@ -6,7 +6,6 @@
 #include "agent/ctl/policy/settling_days.h"
 #include "agent/ctl/show/text.h"
 #include "planner/trace/unrest.h"
-#include "planner/worker/worker.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 

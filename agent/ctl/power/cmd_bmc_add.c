@@ -8,7 +8,6 @@
 #include "agent/ctl/power/bmc_inspection.h"
 #include "agent/ctl/power/bmc_jobs.h"
 #include "agent/ctl/power/commands.h"
-#include "agent/ctl/power/steps.h"
 #include "agent/setup/bmc_list.h"
 #include "agent/setup/bmc_record.h"
 #include "agent/survey/installed.h"

@@ -16,7 +16,6 @@
 #include "agent/ctl/power/replacements.h"
 #include "agent/ctl/power/wake_tests.h"
 #include "agent/ctl/setup/fleet.h"
-#include "agent/ctl/show/text.h"
 #include "planner/core/standby_bound.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"

@@ -4,7 +4,6 @@
 #include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/power/commands.h"
 #include "agent/ctl/power/steps.h"
-#include "agent/ctl/show/text.h"
 #include "planner/core/model/tag_values.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"

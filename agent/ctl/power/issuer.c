@@ -3,12 +3,10 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/context.h"
-#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/setup/fleet.h"
 #include "planner/core/awake.h"
 #include "proto/base/fd.h"
-#include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 

@@ -5,7 +5,6 @@
 #include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/vm_holds.h"
-#include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
 #include "proto/json_read.h"

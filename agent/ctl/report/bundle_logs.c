@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "agent/ctl/report/bundle_qemu_log.h"
-#include "agent/ctl/show/text.h"
 #include "proto/base/fd.h"
 #include "proto/base/process.h"
 #include "proto/base/shell.h"

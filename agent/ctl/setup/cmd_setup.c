@@ -11,7 +11,6 @@
 #include "agent/ctl/setup/host.h"
 #include "agent/ctl/setup/identity.h"
 #include "agent/ctl/setup/undo_check.h"
-#include "agent/ctl/show/text.h"
 #include "agent/setup/settings.h"
 #include "planner/core/model/storage_rule.h"
 #include "proto/base/names.h"

@@ -6,7 +6,6 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/policy/policy_prompt.h"
 #include "agent/ctl/show/table.h"
-#include "agent/ctl/show/text.h"
 #include "agent/ctl/survey/survey_policy.h"
 #include "agent/ctl/survey/survey_text.h"
 #include "planner/core/advice.h"

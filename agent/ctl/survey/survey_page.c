@@ -4,7 +4,6 @@
 #include "agent/ctl/show/text.h"
 #include "agent/ctl/survey/history.h"
 #include "agent/ctl/survey/survey_picture.h"
-#include "agent/ctl/survey/survey_policy.h"
 #include "agent/ctl/survey/survey_text.h"
 
 #define MOVES_UNFOLDED 12

@@ -1,7 +1,6 @@
 #include "agent/ctl/survey/survey_policy.h"
 
 #include "agent/ctl/common/plan_args.h"
-#include "agent/survey/installed.h"
 #include "planner/core/constraints/lower.h"
 #include "planner/core/standby_bound.h"
 #include "planner/worker/plan/planning.h"

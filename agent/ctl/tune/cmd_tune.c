@@ -9,7 +9,6 @@
 #include "agent/ctl/common/output.h"
 #include "agent/ctl/common/vm_connections.h"
 #include "agent/ctl/common/vm_find.h"
-#include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
 #include "agent/ctl/tune/trial.h"
 #include "agent/ctl/tune/tune_show.h"

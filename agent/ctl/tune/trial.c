@@ -3,7 +3,6 @@
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/common/wait_loop.h"
-#include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/plan/plan_doc.h"
 #include "proto/base/clock.h"
