@@ -291,6 +291,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/vm/boot_files.c
     agent/io/libvirt/vm/contents.c
     agent/io/libvirt/vm/definition.c
+    agent/io/libvirt/vm/definition_sync.c
     agent/io/libvirt/vm/describe.c
     agent/io/libvirt/vm/domain_state.c
     agent/io/libvirt/vm/gate_probe.c

@@ -17,6 +17,7 @@
 #include "agent/io/libvirt/storage/likeness.h"
 #include "agent/io/libvirt/storage/open_images.h"
 #include "agent/io/libvirt/vm/backup.h"
+#include "agent/io/libvirt/vm/definition_sync.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/codec.h"
@@ -290,7 +291,8 @@ static int end_job(virDomainPtr dom, const struct disk_state *s, const struct hv
     if (virDomainBlockJobAbort(dom, target, pivot ? VIR_DOMAIN_BLOCK_JOB_ABORT_PIVOT : 0) < 0)
         return libvirt_error(err, "%s the copy of disk %s",
                              pivot ? "cannot switch to" : "cannot abort", target);
-    return 0;
+    /* The guest now writes only to the copy, so a power cut must not bring the old path back. */
+    return pivot ? definition_sync_all(err) : 0;
 }
 
 /* ---- what is left over ---- */
@@ -389,11 +391,13 @@ static int call_disk(virConnectPtr conn, virDomainPtr dom, enum hv_kind kind,
     if (ret->place == HV_DISK_COPYING) /* a truncation shows only to frequent checks */
         skein__copy_proof__free_unpacked(copy_proof_make(move->uuid, COPY_STAGE(WRITING), true),
                                          NULL);
-    return ret->place != HV_DISK_NEW || is_defined_so(dom, &s, target)
-               ? 0
-               : err_set(err, ERR_CONFLICT,
-                         "the persistent definition still refers to the old file of disk %s",
-                         target);
+    if (ret->place != HV_DISK_NEW)
+        return 0;
+    if (!is_defined_so(dom, &s, target))
+        return err_set(err, ERR_CONFLICT,
+                       "the persistent definition still refers to the old file of disk %s", target);
+    /* This answer leads to the old file's deletion, also if the pivot's call was interrupted. */
+    return definition_sync_all(err);
 }
 
 int libvirt_disk(struct hypervisor *hv, enum hv_kind kind, const struct hv_move *move,

@@ -7,12 +7,12 @@
 #include <sys/statvfs.h>
 
 #include "agent/core/base/health.h"
-#include "agent/io/config/libvirt_conf.h"
 #include "agent/io/host/storage/files.h"
 #include "agent/io/host/storage/image.h"
 #include "agent/io/libvirt/host/host_file.h"
 #include "agent/io/libvirt/storage/disks_proof.h"
 #include "agent/io/libvirt/storage/overlay_offline.h"
+#include "agent/io/libvirt/vm/definition_sync.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "planner/core/model/storage_rule.h"
 #include "proto/base/clock.h"
@@ -175,19 +175,6 @@ static bool may_have_pivoted(const struct file_record *record)
     return record->is_merged && record->version[0] == '\0';
 }
 
-/* libvirt syncs a definition's file and renames it, but does not sync the directory. Until that
- * happens, a power cut brings the previous definition back. */
-static int sync_definitions(struct err *err)
-{
-    _cleanup_(closep) int fd =
-        open(LIBVIRT_CONF_DIRECTORY "/qemu", O_RDONLY | O_CLOEXEC | O_DIRECTORY);
-    if (fd < 0) /* this libvirt keeps them elsewhere */
-        sync();
-    else if (fsync(fd) < 0)
-        return err_set(err, ERR_IO, "cannot flush libvirt's definitions: %s", strerror(errno));
-    return 0;
-}
-
 static int check_chain(const struct disk_chain *chain, const struct file_record *record,
                        struct err *err)
 {
@@ -260,10 +247,10 @@ static int pivot(const struct owner *o, const struct disk_chain *chain, struct f
     bool was_marked = may_have_pivoted(record);
     record->is_merged = true;
     record->version[0] = '\0';
-    if (sync_definitions(err) < 0 || file_record_put(record, err) < 0)
+    if (definition_sync_all(err) < 0 || file_record_put(record, err) < 0)
         return -(int)err->code;
     if (virDomainBlockJobAbort(o->dom, chain->target, VIR_DOMAIN_BLOCK_JOB_ABORT_PIVOT) == 0)
-        return sync_definitions(err) < 0 ? -(int)err->code : 1;
+        return definition_sync_all(err) < 0 ? -(int)err->code : 1;
     log_debug("VM %s: cannot pivot yet: %s", record->vm, virGetLastErrorMessage());
     /* Only this error shows that QEMU has not received the request. */
     if (virGetLastErrorCode() == VIR_ERR_BLOCK_COPY_ACTIVE && !was_marked)
@@ -373,7 +360,7 @@ static int delete_unused(virConnectPtr conn, const struct file_record *record, s
         return err_set(err, ERR_CONFLICT, "QEMU has it open, but libvirt does not know that");
     if (has_writes)
         return err_set(err, ERR_CONFLICT, "the VM's definition does not name it");
-    if (sync_definitions(err) < 0 || host_file_delete(conn, record->path, err) < 0)
+    if (definition_sync_all(err) < 0 || host_file_delete(conn, record->path, err) < 0)
         return -(int)err->code;
     log_info("VM %s: removed the overlay %s", record->vm, record->path);
     file_record_forget(record->path);
