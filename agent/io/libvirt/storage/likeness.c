@@ -321,15 +321,17 @@ int likeness_create_empty(virConnectPtr conn, const struct host_pool *pool, cons
                           const Skein__DiskImage *original, const Skein__HostCapability *here,
                           bool accepts_loss, struct err *err)
 {
+    struct stat st;
+    /* Each attempt has its own name, so the file is another program's. If it were empty, libvirt
+     * would fill it, whatever its permissions are. */
+    if (lstat(path, &st) == 0)
+        return err_set(err, ERR_CONFLICT, "cannot create %s, because it already exists", path);
     _cleanup_pool_ virStoragePoolPtr handle = NULL;
     _cleanup_(attributes_drop) Skein__FileAttributes *a = read_disk_in_use(original, here);
     if (a == NULL)
         return 0;
     if (!accepts_loss && likeness_check(path, a, here, err) < 0)
         return -(int)err->code;
-    /* The file is from an earlier attempt, and libvirt refuses it unless it is empty. */
-    if (access(path, F_OK) == 0)
-        return 0;
     if (pool_open_for_creation(conn, pool->xml.name, path, &handle, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) char *name = disk_xml_escape(strrchr(path, '/') + 1);

@@ -38,8 +38,8 @@ int likeness_adopt(const char *path, bool is_in_pool, const Skein__FileAttribute
 
 /* Prepares the copy of a running VM's disk in a pool move. libvirt fills an empty file and keeps
  * its attributes, but gives a file that it creates to QEMU. Creates nothing if the original is no
- * file, or if a file server does not let root choose the owner. Fails if the copy would lose an
- * owner, a group or an ACL, unless accepts_loss is set. */
+ * file, or if a file server does not let root choose the owner. Fails if the path exists, or if
+ * the copy would lose an owner, a group or an ACL and accepts_loss is not set. */
 int likeness_create_empty(virConnectPtr conn, const struct host_pool *pool, const char *path,
                           const Skein__DiskImage *original, const Skein__HostCapability *here,
                           bool accepts_loss, struct err *err);

@@ -200,6 +200,20 @@ static void a_prepared_image_gets_the_acl_of_the_disk(void **state _unused_)
     unlink(path);
 }
 
+static void a_pool_move_never_fills_an_existing_file(void **state _unused_)
+{
+    const Skein__HostCapability here = SKEIN__HOST_CAPABILITY__INIT;
+    const Skein__DiskImage disk = SKEIN__DISK_IMAGE__INIT;
+    char path[] = "/dev/shm/skein-empty-XXXXXX";
+    struct err err;
+    _cleanup_(closep) int fd = mkstemp(path);
+    assert_int_equal(fchmod(fd, 0666), 0);
+    assert_err(likeness_create_empty(NULL, NULL, path, &disk, &here, true, &err), &err,
+               ERR_CONFLICT, "already exists");
+    unlink(path);
+    assert_ok(likeness_create_empty(NULL, NULL, path, &disk, &here, true, &err), &err);
+}
+
 static void holes_are_allocated_without_changing_the_data(void **state _unused_)
 {
     char path[] = "/dev/shm/skein-holes-XXXXXX", text[4];
@@ -238,6 +252,7 @@ int main(void)
         cmocka_unit_test(the_destination_refuses_a_name_that_it_cannot_find),
         cmocka_unit_test(a_prepared_image_is_changed_only_in_a_pool),
         cmocka_unit_test(a_prepared_image_gets_the_acl_of_the_disk),
+        cmocka_unit_test(a_pool_move_never_fills_an_existing_file),
         cmocka_unit_test(holes_are_allocated_without_changing_the_data),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
