@@ -18,7 +18,7 @@ void move_abort(struct action *a, struct step *s)
 void move_poll_progress(struct action *a, struct step *s)
 {
     msec since = s->now.mono - a->progress_mono;
-    if (since < (a->progress_job != 0 ? SIDE_JOB_PATIENCE : EXEC_PROGRESS_EVERY))
+    if (since < (a->progress_job != 0 ? SIDE_JOB_PATIENCE : proof_choose_poll_period(&a->progress)))
         return;
     a->progress_job = action_job(a, s, HV_PROGRESS);
     a->progress_mono = s->now.mono;

@@ -43,6 +43,15 @@ static void follow_reading(struct action *a, const struct step *s, uint64_t *see
     *seen = bytes;
 }
 
+msec proof_choose_poll_period(const struct hv_progress *p)
+{
+    if (!p->is_comparing || p->copy_stage != COPY_STAGE(WRITING) || p->checked_bytes == 0)
+        return EXEC_PROGRESS_EVERY;
+    double mib_per_ms = (double)p->checked_bytes / (1 << 20) / (double)(p->elapsed_ms + 1);
+    bool ends_soon = (double)p->remaining_mib < mib_per_ms * EXEC_PROGRESS_EVERY;
+    return ends_soon ? WRITTEN_PERIOD : EXEC_PROGRESS_EVERY;
+}
+
 void proof_watch(struct action *a, struct step *s)
 {
     Skein__CopyStage stage = a->progress.copy_stage;

@@ -14,6 +14,10 @@
 #include "agent/core/base/copy_verdict.h"
 #include "agent/core/execution/action.h"
 
+/* Returns the time from this progress report until the next poll. It is short near the end of a
+ * comparison, after which the migration is idle until a report has called for the proof. */
+msec proof_choose_poll_period(const struct hv_progress *p);
+
 /* While the migration runs: requests the proof that the last progress report has called for. */
 void proof_watch(struct action *a, struct step *s);
 

@@ -46,6 +46,7 @@ struct pass {
     struct stat opened;
     uint64_t size;
     bool is_sparse;
+    unsigned first_part; /* has the record that begins the pass */
     struct checksum_key key;
     struct hash_run *whole; /* NULL unless the file is at rest */
     struct err err;         /* why a visit has stopped the reading */
@@ -286,8 +287,8 @@ static void pass_done(struct pass *s)
     free(s->theirs);
 }
 
-/* Afterwards, the destination's checksums cover all earlier passes. */
-static int begin_pass(struct pass *s, struct err *err)
+/* Opens the file, and sends its size. */
+static int announce_pass(struct pass *s, struct err *err)
 {
     struct file_patch *p = s->patch;
     file_copy_set_comparing(p->copy, true);
@@ -302,12 +303,23 @@ static int begin_pass(struct pass *s, struct err *err)
     uint64_t tolerance = MIN(s->size / 64, SMALL_HOLES_BYTES);
     s->is_sparse = (uint64_t)s->opened.st_blocks * S_BLKSIZE + tolerance < s->size;
     s->theirs = xcalloc(SUMS_BATCH, HASH_SIZE);
-    unsigned part = p->part;
+    s->first_part = p->part;
     append(p, (struct patch_record){s->is_sparse ? PATCH_RESIZE : PATCH_ALLOCATE, 0, s->size},
            NULL);
-    if (end_part(p, PATCH_END_OF_PART, err) < 0 || await_empty_part(p, part, err) < 0)
+    if (end_part(p, PATCH_END_OF_PART, err) < 0)
         return -(int)err->code;
     return download_sums(p, PATCH_KEY_OFFSET, sizeof s->key, &s->key, err);
+}
+
+/* Afterwards, the destination has taken its samples, and its checksums cover all earlier passes. */
+static int await_destination(const struct pass *s, struct err *err)
+{
+    return await_empty_part(s->patch, s->first_part, err);
+}
+
+static int begin_pass(struct pass *s, struct err *err)
+{
+    return announce_pass(s, err) < 0 ? -(int)err->code : await_destination(s, err);
 }
 
 /* Returns the destination's checksum of the block, or NULL with s->err set. */
@@ -439,22 +451,30 @@ static bool take_sum(const struct checksum_block *block, void *ret)
     return true;
 }
 
+static int take_samples(const struct pass *s, uint8_t (*ret)[HASH_SIZE], struct err *err)
+{
+    for (unsigned i = 0; i < PATCH_SAMPLES; i++) {
+        uint64_t offset = patch_locate_sample(s->size, i);
+        uint64_t end = MIN(offset + CHECKSUM_BLOCK_BYTES, s->size);
+        if (checksum_read(s->fd, &s->key, offset, end, take_sum, ret[i], err) < 0)
+            return err_wrap(err, "cannot read %s", s->patch->path);
+    }
+    return 0;
+}
+
 /* Returns 1 if the samples show that the destination has nearly all of the data. */
 static int is_recent_copy(struct pass *s, struct err *err)
 {
+    uint8_t ours[PATCH_SAMPLES][HASH_SIZE] = {0};
     unsigned equal = 0, different = 0;
-    size_t length = (size_t)PATCH_SAMPLES * HASH_SIZE;
-    if (download_sums(s->patch, PATCH_SAMPLES_OFFSET, length, s->theirs, err) < 0)
+    /* The samples cost a seek each, so both hosts take them at the same time. */
+    if (take_samples(s, ours, err) < 0 || await_destination(s, err) < 0 ||
+        download_sums(s->patch, PATCH_SAMPLES_OFFSET, sizeof ours, s->theirs, err) < 0)
         return -(int)err->code;
     for (unsigned i = 0; i < PATCH_SAMPLES; i++) {
-        uint8_t ours[HASH_SIZE] = {0};
-        uint64_t offset = patch_locate_sample(s->size, i);
-        uint64_t end = MIN(offset + CHECKSUM_BLOCK_BYTES, s->size);
-        if (checksum_read(s->fd, &s->key, offset, end, take_sum, ours, err) < 0)
-            return err_wrap(err, "cannot read %s", s->patch->path);
-        if (checksum_is_zero(ours))
+        if (checksum_is_zero(ours[i]))
             continue;
-        if (memcmp(ours, s->theirs[i], HASH_SIZE) == 0)
+        if (memcmp(ours[i], s->theirs[i], HASH_SIZE) == 0)
             equal++;
         else
             different++;
@@ -465,7 +485,7 @@ static int is_recent_copy(struct pass *s, struct err *err)
 int file_patch_send_early(struct file_patch *p, struct err *err)
 {
     _cleanup_(pass_done) struct pass s = {.patch = p, .fd = -1};
-    if (begin_pass(&s, err) < 0)
+    if (announce_pass(&s, err) < 0)
         return -(int)err->code;
     int is_recent = is_recent_copy(&s, err);
     if (is_recent != 0)

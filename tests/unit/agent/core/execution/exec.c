@@ -1,6 +1,7 @@
 /* The whole acting side under random schedules, and each journal write as a place to die. */
 #include "agent/core/base/copy_verdict.h"
 #include "agent/core/execution/action.h"
+#include "agent/core/execution/proof.h"
 #include "agent/core/execution/rekey_guard.h"
 #include "tests/unit/agent/core/execution/acting_world.h"
 
@@ -359,6 +360,20 @@ static void originals_wait_for_the_proof(void **state _unused_)
     assert_int_equal(w.proof.n_taken, 1);
     assert_int_equal(w.proof.taken, COPY_VERDICT(INTACT));
     world_done(&w);
+}
+
+static void end_of_a_comparison_is_polled_more_often(void **state _unused_)
+{
+    struct hv_progress p = {.is_comparing = true,
+                            .copy_stage = COPY_STAGE(WRITING),
+                            .checked_bytes = (uint64_t)4000 << 20,
+                            .elapsed_ms = 4000,
+                            .remaining_mib = 600};
+    assert_int_equal(proof_choose_poll_period(&p), EXEC_PROGRESS_EVERY);
+    p.remaining_mib = 400;
+    assert_int_equal(proof_choose_poll_period(&p), 100);
+    p.copy_stage = COPY_STAGE(NONE); /* no proof follows a prepared copy */
+    assert_int_equal(proof_choose_poll_period(&p), EXEC_PROGRESS_EVERY);
 }
 
 static void originals_stay_without_a_proof(void **state _unused_)
@@ -828,6 +843,7 @@ int main(void)
         cmocka_unit_test(lost_image_needs_an_operator_until_it_is_saved),
         cmocka_unit_test(lost_image_needs_no_confirmation),
         cmocka_unit_test(originals_wait_for_the_proof),
+        cmocka_unit_test(end_of_a_comparison_is_polled_more_often),
         cmocka_unit_test(originals_stay_without_a_proof),
         cmocka_unit_test(damaged_copy_never_succeeds),
         cmocka_unit_test(a_vm_gets_its_disks_back_before_its_move_ends),
