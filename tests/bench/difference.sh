@@ -6,8 +6,9 @@
 #
 # first: the destination has no copy. back: 2 % of the blocks have changed. cold: the same with a cold page cache at 1 Gbit/s.
 # Both hosts share one disk, so the controls cold_source and cold_destination leave the other host's cache warm.
+# fast: a first move at 10 Gbit/s, which only prepares the later steps quickly.
 # changed: all blocks differ. Skein's time lasts from the approval until the plan has ended.
-# To compare the memory for two sizes quickly, use a fast link: STEPS="first back" difference.sh 10240 10000
+# To compare the memory for two sizes quickly, use STEPS="fast back".
 # shellcheck disable=SC2046,SC2016 # `as` prints several words; the hosts' shells expand their scripts
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
@@ -71,6 +72,12 @@ step_first() {
     check_ratio "a first move takes at most 1.1 times as long as virsh" 110
 }
 
+step_fast() {
+    set_links 10000
+    virsh_ms='' move "a first move, 10 Gbit/s"
+    set_links "$MBIT"
+}
+
 step_back() {
     change_blocks
     move "back, 2 % changed"
@@ -88,11 +95,15 @@ read_files() { # HOST...: prints the time that these hosts need to read their fi
     echo $(($(now_ms) - began))
 }
 
+# In a virtual machine, a read is several times slower if the page cache takes memory that the hypervisor has reclaimed.
+# Such a read would raise the bound, so the fastest of three counts.
+fastest_read() { for _ in 1 2 3; do read_files "$@"; done | sort -n | sed -n 1p; }
+
 move_cold() { # NAME HOST...: with a cold cache on these hosts
     local host read_ms both_ms sum_ms
     set_links 1000
     change_blocks
-    read_ms=$(read_files $here) both_ms=$(read_files $here $there)
+    read_ms=$(fastest_read $here) both_ms=$(fastest_read $here $there)
     sum_ms=$((read_ms + (DATA_MIB / 50 + MEMORY_MIB) * 8389 / 1000))
     for host in "${@:2}"; do drop_cache "$host"; done
     virsh_ms='' move "back, $1, 1 Gbit/s"
