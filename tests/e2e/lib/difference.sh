@@ -51,6 +51,18 @@ scribe_has_lost_nothing() {
 # scribe_checks_all VM: waits until the guest has read all of its earlier writes again.
 scribe_checks_all() { wait_until 60 scribe_is_beyond "$1" $(($(scribe_step "$1") + 520)) && scribe_has_lost_nothing "$1"; }
 
+# scribe_step_in HOST FILE FORMAT: the scribe's last step in an image, or 0 if the image lacks an earlier step.
+# A discard leaves no number, so the step after the highest number may have happened too.
+scribe_step_in() {
+    on "$1" "qemu-img convert -f $3 -O raw $2 /tmp/slots; od -An -tu4 -v -w65536 -N $((509 << 16)) /tmp/slots; rm /tmp/slots" | awk '
+        { slot[NR - 1] = $1; if ($1 > last) last = $1 }
+        END {
+            if ((last + 1) % 5 == 0 && slot[(last + 1) % 509] == 0) last++
+            for (n = last; n > 0 && n > last - 509; n--) if (slot[n % 509] != (n % 5 ? n : 0)) last = 0
+            print last + 0
+        }'
+}
+
 # sum_of_rest HOST FILE FORMAT: the checksum of what follows the scribe's part, also while the VM runs
 sum_of_rest() { on "$1" "qemu-img convert -U -O raw --image-opts driver=raw,offset=32M,file.driver=$3,file.file.filename=$2 /tmp/rest; cksum </tmp/rest; rm /tmp/rest"; }
 

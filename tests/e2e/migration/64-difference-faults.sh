@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # A guest that writes and discards all the time moves by difference between three hosts with virtlockd. Each move meets a fault in
 # one of its phases, and a damaged kept copy. The guest loses no acknowledged write, and returns to its own files.
+# If the VM ends during a pivot, the script chooses between the disk and its overlay as the manual says.
 #
 # usage: [SEED=N] [MOVES=N] [DRAWS="PHASE:FAULT:DAMAGE..."] 64-difference-faults.sh   (default: 5 moves; at night: 200)
 #
@@ -54,7 +55,7 @@ make_scribe $home db
 virsh_on $home start db >/dev/null
 rest() { sum_of_rest "$home" db-a "$first" && sum_of_rest "$home" db-b "$second"; }
 rest >"$WORK/rest"
-definition $home db | sort >"$WORK/definition"
+definition $home db | tee "$WORK/original.xml" | sort >"$WORK/definition"
 
 damage_copies() {
     on "$to" "for file in \$(compgen -G '.skein-copies/*.kept' || :); do
@@ -111,6 +112,22 @@ is_started() { guest_is db "$home" || virsh_on "$home" start db; } # Skein start
 has_its_definition() { definition "$home" db | sort | diff - "$WORK/definition"; }
 is_on_own_files() { has_no_overlay hv1 && has_no_overlay hv2 && has_no_overlay hv3 && has_its_definition; }
 
+is_undecided() { # the second disk has no writes, so its overlay is always merged
+    on "$home" "test ! -e db-b.skein-overlay.qcow2" && skein_on "$ASKED" status -o json | has "ended during the switch back"
+}
+is_merged_or_undecided() { is_on_own_files || is_undecided; }
+
+# Resolves "An overlay remains" in docs/concepts/kept-copies.md, from the files alone.
+choose_disk_or_overlay() {
+    local overlay=db-a.skein-overlay.qcow2 alone with_overlay
+    alone=$(scribe_step_in "$home" db-a "$first") with_overlay=$(scribe_step_in "$home" $overlay qcow2)
+    echo "the disk alone has step $alone, and with its overlay step $with_overlay" | tee "$WORK/choice"
+    ((alone > 0 || with_overlay > 0))
+    ((alone > with_overlay)) || on "$home" "qemu-img commit -q $overlay"
+    virsh_on "$home" define /dev/stdin <"$WORK/original.xml"
+    ((alone > with_overlay)) || on "$home" "rm -f $overlay"
+}
+
 try_draw() {
     damage_copies
     wait_until 60 ask --bandwidth 16 db "$to"
@@ -123,6 +140,13 @@ try_draw() {
     check "$draw: one host has the VM" wait_until 30 has_one_home
     home=$(<"$WORK/home")
     if [ "$(virsh_on "$home" domstate db)" = "shut off" ]; then
+        check "$draw: the overlays are merged, or the health asks for a choice" wait_until 40 is_merged_or_undecided
+        if is_undecided; then
+            check "$draw: only an end during the merge needs one" test "$phase" = merge
+            check "$draw: the VM does not start before it" is_refused_with "may have newer writes" virsh_on "$home" start db
+            check "$draw: the disk is whole with or without its overlay" choose_disk_or_overlay
+            note "$draw: $(<"$WORK/choice")"
+        fi
         check "$draw: the VM returns to its own files before it starts" wait_until 40 is_on_own_files
         check "$draw: the VM starts again" wait_until 10 is_started
     fi
