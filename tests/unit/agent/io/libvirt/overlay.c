@@ -117,19 +117,24 @@ static void old_apparmor_allows_one_disk(void **state _unused_)
     assert_false(overlay_obstacles_has_apparmor_defect(selinux, 11003000, 2));
 }
 
-/* qemu-io answers a command only when it has opened the disk. */
+/* qemu-io answers a command only when it has opened the image. */
+static FILE *open_in_qemu(const char *arguments)
+{
+    _cleanup_(freep) char *command = xasprintf("exec qemu-io %s >said", arguments);
+    run(": >said");
+    FILE *qemu = popen(command, "w"); /* NOLINT(cert-env33-c) */
+    assert_non_null(qemu);
+    fputs("length\n", qemu);
+    fflush(qemu);
+    run("timeout 300 sh -c 'until grep -q MiB said; do sleep 0.01; done'");
+    return qemu;
+}
+
 static void disk_is_frozen_only_when_qemu_cannot_write(void **state _unused_)
 {
     run("qemu-img create -q -f qcow2 disk 4M");
     for (int is_read_only = 0; is_read_only < 2; is_read_only++) {
-        _cleanup_(freep) char *command =
-            xasprintf("exec qemu-io %s disk >said", is_read_only ? "-r" : "");
-        run(": >said");
-        FILE *qemu = popen(command, "w"); /* NOLINT(cert-env33-c) */
-        assert_non_null(qemu);
-        fputs("length\n", qemu);
-        fflush(qemu);
-        run("timeout 300 sh -c 'until grep -q MiB said; do sleep 0.01; done'");
+        FILE *qemu = open_in_qemu(is_read_only ? "-r disk" : "disk");
         assert_int_equal(files_is_at_rest(disk), is_read_only);
         assert_int_equal(pclose(qemu), 0);
     }
@@ -281,12 +286,20 @@ static void write_before_the_pivot_is_never_dropped(void **state _unused_)
     expect_both_files_to_stay();
 }
 
+static void expect_finding(const char *words)
+{
+    struct libvirt lv = {.lock = PTHREAD_MUTEX_INITIALIZER};
+    Skein__HostCapability *cap = codec_new_message(&skein__host_capability__descriptor);
+    overlay_scan(&(struct libvirt_call){.lv = &lv, .conn = conn}, cap);
+    assert_int_equal(cap->n_unresponsive, 1);
+    assert_non_null(strstr(cap->unresponsive[0]->message, words));
+    skein__host_capability__free_unpacked(cap, NULL);
+}
+
 static void overlay_of_only_the_definition_is_not_merged(void **state _unused_)
 {
     struct file_record record;
     struct err err;
-    struct libvirt lv = {.lock = PTHREAD_MUTEX_INITIALIZER};
-    Skein__HostCapability *cap = codec_new_message(&skein__host_capability__descriptor);
     file_records_open(directory);
     assert_int_equal(virDomainCreate(dom), 0);
     make_overlay("raw", &record);
@@ -294,12 +307,28 @@ static void overlay_of_only_the_definition_is_not_merged(void **state _unused_)
     assert_ok(file_record_put(&record, &err), &err);
     run("chmod 640 disk && qemu-io -f raw -c 'write -q -P 3 1M 4k' disk && cp disk old");
 
-    overlay_scan(&(struct libvirt_call){.lv = &lv, .conn = conn}, cap);
-    assert_int_equal(cap->n_unresponsive, 1);
-    assert_non_null(strstr(cap->unresponsive[0]->message, "only the VM's persistent definition"));
-    skein__host_capability__free_unpacked(cap, NULL);
+    expect_finding("only the VM's persistent definition");
     assert_int_equal(virDomainDestroy(dom), 0);
     expect_both_files_to_stay();
+}
+
+/* libvirtd has died within the snapshot. The overlay looks blank until QEMU flushes its writes. */
+static void overlay_that_only_qemu_knows_stays(void **state _unused_)
+{
+    struct file_record record;
+    struct err err;
+    assert_int_equal(virDomainCreate(dom), 0);
+    make_overlay("raw", &record);
+    define(disk, NULL);
+    record.in_progress = false;
+    assert_ok(file_record_put(&record, &err), &err);
+    run("qemu-img create -q -f qcow2 -F raw -b disk " OVERLAY);
+
+    FILE *qemu = open_in_qemu(OVERLAY);
+    expect_finding("QEMU has it open, but libvirt does not know that");
+    assert_int_equal(pclose(qemu), 0);
+    run("test -s " OVERLAY);
+    assert_int_equal(virDomainDestroy(dom), 0);
 }
 
 static void equal_files_are_merged_after_a_pivot(void **state _unused_)
@@ -379,6 +408,7 @@ int main(void)
         TEST(overlay_never_replaces_a_write_after_the_pivot),
         TEST(write_before_the_pivot_is_never_dropped),
         TEST(overlay_of_only_the_definition_is_not_merged),
+        TEST(overlay_that_only_qemu_knows_stays),
         TEST(equal_files_are_merged_after_a_pivot),
         TEST(bypassed_overlay_is_restored_only_on_a_frozen_disk),
         TEST(overlay_with_only_zeros_is_not_blank),
