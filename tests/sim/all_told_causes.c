@@ -286,6 +286,15 @@ static bool awaits_waker(const struct sim *s, const struct plan_move *m, const c
     return false;
 }
 
+/* A guest may still obey the cluster's shutdown, and the start then starts it again. Check P8
+ * limits how long that takes. */
+static bool awaits_cluster_start(const struct sim *s, const struct plan_move *m,
+                                 const char *message)
+{
+    return plan_move_stops(m) && s->all->vms[sim_vm_index(s, m->uuid)].is_parked &&
+           strstr(message, "cluster start") != NULL;
+}
+
 /* A standby or a wake-up also waits for the other plans that use its host. */
 static bool has_unsafe_action(const struct sim *s, const struct told_work *work,
                               const struct progress *progress)
@@ -294,6 +303,8 @@ static bool has_unsafe_action(const struct sim *s, const struct told_work *work,
         if (plan_move_is_power(item->move) && is_used_by_other_plan(s, work->plan, item->move->to))
             return true;
         if (awaits_waker(s, item->move, progress->message))
+            return true;
+        if (awaits_cluster_start(s, item->move, progress->message))
             return true;
     }
     return has_forbidden_action(s, work->plan) || has_troubled_action(s, work, progress);

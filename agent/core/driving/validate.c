@@ -418,7 +418,7 @@ bool driver_validate(const struct drive *v)
         misspelt_gate_rule(state_gates(v->state), v->view, v->p->body, m, &why) < 0)
         return hold_back(v, RECHECK_WAIT, why.msg);
     if (plan_move_stops(m) && awaits_cluster_start(v))
-        return hold_back(v, RECHECK_WAIT, "the cluster start has not started the VM yet");
+        return hold_back(v, RECHECK_WAIT, "the cluster start is still waiting for the VM");
     if (awaits_signed_tags(v))
         return false;
     bool is_chosen_start = m->type == PLAN_START && work_kind_of(v->p->body) != WORK_RECOVERY;
