@@ -144,8 +144,10 @@ await run({
   async localDisk() {
     await go(page, `#/vm/${uuid(2)}`)
     await shows(page, '#reasons [data-code=local-disk]', 'not set, so no drain moves it')
+    say(colleague('why', 'web1', 'hv3').includes('skein migrate --copy-storage web1 hv3'), 'the advice names the host that the user has asked about')
     await button('Migrate to hv1').click()
     await shows(page, '#life .badge', 'pending approval')
+    say(await button('Approve').isDisabled() && /another user must approve/.test(await page.innerText('#sign')), 'the requester is told that another user must approve')
     await shows(page, 'main', 'local disks are copied') // simulated hosts report no files
     colleague('plan', 'approve', '--yes', '--wait', api('/v1/plans').plans[0].id)
     say(api('/v1/vms').vms.find((vm) => vm.name === 'web1').host === 'hv1', 'a VM migrates with its local disk')

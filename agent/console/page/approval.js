@@ -27,6 +27,7 @@ export function approval(plan, view) {
   const later = laterPlans(plan)
   const wanted = plan.gate?.ticket // an approval without one cannot be given a second time
   const isOwn = Boolean(plan.author) && plan.author === view.session.person
+  const isBarred = plan.gate?.barred?.includes(view.session.person ?? '')
   /** @param {import('./forms.js').Entered} entered */
   const decide = ({ text, number, button: type }) => {
     const command = { type, plan: plan.id, digest: plan.digest, reason: text('reason') || undefined, ticket: text('ticket') || undefined }
@@ -39,7 +40,8 @@ export function approval(plan, view) {
     lifetimes(plan, view.session.lifetime_ms),
     later && h('p', {}, `Your approval also covers the later plans that migrate VMs ${later.class === 'drain' ? 'away from' : 'back to'} ${later.hosts.join(', ')}.`),
     plan.gate?.delay && h('p', { class: 'warning' }, `The plan cannot start before ${time(plan.gate.delay.until)}, because ${plan.gate.delay.reason}. It expires if your approval ends earlier.`),
-    h('p', {}, submitButton(view, 'approve', 'Approve', { id: `approve-${plan.id}`, class: 'approve', value: 'approve' }),
+    isBarred && h('p', { class: 'warning' }, 'You have asked for this work, so another user must approve the plan.'),
+    h('p', {}, submitButton(view, 'approve', 'Approve', { id: `approve-${plan.id}`, class: 'approve', value: 'approve', disabled: isBarred }),
       submitButton(view, 'reject', 'Reject', { class: 'reject', value: 'reject', formnovalidate: true }),
       isOwn && submitButton(view, 'cancel', 'Withdraw', { class: 'cancel', value: 'cancel', formnovalidate: true })))
 }

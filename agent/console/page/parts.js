@@ -48,7 +48,7 @@ export const withPlans = (text) => sentence(text).split(/(?<=\bplan )([0-9a-f]{1
 export function reasonList(why) {
   /** @param {import('./destinations.js').Reason} reason */
   const line = ({ code, message, remedy, plan }) => h('p', { 'data-code': code }, h('span', {}, sentence(message)),
-    plan && [' (', planLink(plan, 'plan'), ')'], remedy && [' ', h('code', {}, remedy)])
+    plan && [' (', planLink(plan, 'plan'), ')'], remedy && [' Try: ', h('code', {}, remedy)])
   return why === undefined || why instanceof Error ? unready(why) : h('div', { id: 'reasons' }, why.reasons.map(line))
 }
 

@@ -98,7 +98,7 @@ export function savingCard(view) {
   const mode = policy.mode ?? 'off'
   const missing = power.paused_until || mode !== 'auto' ? [] : power.no_saving?.split('\n').map((line) => line.trim()) ?? []
   const request = { default_zone: new Intl.DateTimeFormat().resolvedOptions().timeZone }
-  return card([`${title} `, badge(mode)],
+  return card([`${title} `, badge(power.paused_until ? 'paused' : mode)],
     h('p', {}, policy.activity && [`${POLICY}: `, ...withPlans(policy.activity.message)]),
     h('div', { id: 'no-saving', class: 'warning' }, missing.length > 0 && [h('p', {}, `No power is saved, because ${missing[0]}`), h('ul', {}, missing.slice(1).map((line) => h('li', {}, line)))]),
     h('p', {}, actionButton(mode === 'auto' ? 'Check what else could sleep …' : 'Switch power saving on …', 'propose saving', () => propose(view, policy, request)),

@@ -99,7 +99,7 @@
  * @property {Result[]} results
  * @property {Record<string, Progress>} progress
  * @property {WorkProgress} [plan_progress]
- * @property {{open: boolean, message: string | null, ticket?: string | null, delay?: {until: string, reason: string} | null, later_plans?: boolean, return?: {hosts: string[], plans: number}}} [gate]
+ * @property {{open: boolean, message: string | null, ticket?: string | null, delay?: {until: string, reason: string} | null, later_plans?: boolean, barred?: string[], return?: {hosts: string[], plans: number}}} [gate]
  * @property {string[]} [differs]
  * @property {boolean} [definitions_withheld]
  * @property {string | null} [author]

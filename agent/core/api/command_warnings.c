@@ -9,6 +9,8 @@
 #include "agent/core/orders/tags.h"
 #include "agent/core/progress/progress.h"
 #include "agent/core/state/policy_level.h"
+#include "planner/core/model/power_policies.h"
+#include "planner/core/model/shipped.h"
 #include "planner/core/model/storage_rule.h"
 #include "planner/core/model/tag_values.h"
 #include "planner/core/model/way.h"
@@ -29,6 +31,17 @@ static void warn_of_replacement(const struct preview *p, const char *what, const
 
 /* ---- settings and tags ---- */
 
+static void check_power_policies(const struct preview *p, const char *value)
+{
+    struct power_policies named;
+    size_t len;
+    power_policies_parse(value, &named);
+    for (size_t i = 0; i < named.n; i++)
+        if (library_find(state_library(p->c->state), named.names[i]) == NULL &&
+            shipped_policy(named.names[i], &len) == NULL)
+            api_warn(p->warnings, WARNING_NO_EFFECT, "there is no policy %s", named.names[i]);
+}
+
 static void check_tag(const struct preview *p, const struct tag_key *tag, const char *value)
 {
     struct err doubt;
@@ -36,6 +49,8 @@ static void check_tag(const struct preview *p, const struct tag_key *tag, const 
         api_warn(p->warnings, WARNING_NO_EFFECT, "%s", doubt.msg);
     if (tag->kind == TAG_VM && way_check_tag(tag->key, value, &doubt) < 0)
         api_warn(p->warnings, WARNING_NO_EFFECT, "%s", doubt.msg);
+    if (tag->kind == TAG_VM && text_is(tag->key, TAG_POWER_POLICY))
+        check_power_policies(p, value);
     if (strcmp(tag->key, "standby") == 0 && strcasecmp(value, "never") != 0 &&
         strcasecmp(value, "keep") != 0 && strcasecmp(value, "prefer") != 0)
         api_warn(p->warnings, WARNING_NO_EFFECT,

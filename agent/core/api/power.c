@@ -36,6 +36,11 @@ static json_t *explain(const struct api_context *c, const struct awake_hosts *aw
     if (h->state == HOST_STANDBY || h->state == HOST_OFFLINE)
         return NULL;
     _cleanup_json_ json_t *obstacle = find_unfinished_test(c->state, h->name);
+    /* A restore would be the wrong remedy, because the update returns the host to service. */
+    if (obstacle == NULL && h->state != HOST_UP && api_host_is_being_updated(c, h->name))
+        obstacle = awake_reason_advise(
+            awake_reason_new(AWAKE_OUT_OF_SERVICE, "a rolling update is working on it"),
+            "wait for the update", "skein roll show");
     if (obstacle == NULL)
         obstacle = awake_find_obstacle(m, host);
     return json_incref(awake_hosts_explain(awake, h->name, obstacle));

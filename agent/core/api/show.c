@@ -389,6 +389,23 @@ static json_t *delay_json(const struct api_context *c, const struct plan *plan, 
     return json_pack("{s:o, s:s}", "until", canon_time((uint64_t)opens), "reason", reason);
 }
 
+/* Lists the users who cannot approve the plan, because they have requested or ordered it. */
+static json_t *list_barred_users(const struct gate_rules *rules, const struct gate_facts *facts,
+                                 const struct plan *plan)
+{
+    json_t *names = json_array();
+    if (plan->state != SKEIN__PLAN_STATE__PLAN_PENDING_APPROVAL || gate_one_person(rules, facts))
+        return names;
+    if (plan->put->request != NULL)
+        json_array_append_new(names, json_string(plan->put->author));
+    for (size_t i = 0; facts->orders != NULL && i < plan->body->n_moves; i++) {
+        const Skein__Vote *order = admin_orderer(facts->orders, plan->body, &plan->body->moves[i]);
+        if (order != NULL && !json_list_contains(names, order->person))
+            json_array_append_new(names, json_string(order->person));
+    }
+    return names;
+}
+
 /* What the gate says now, by the rules that the voters agreed on, so that people see what is
  * missing: "0 of 1 approvals". */
 static json_t *gate_json(const struct api_context *c, const struct plan *plan)
@@ -415,14 +432,14 @@ static json_t *gate_json(const struct api_context *c, const struct plan *plan)
         json_array_append_new(names, json_string(rules->rules[i].name));
         concerned[n++] = &rules->rules[i];
     }
-    return json_pack("{s:b, s:o*, s:b, s:i, s:i, s:b, s:o, s:s?, s:o, s:o, s:s*, s:s*}", "open",
-                     open, "return", state_describe_return(c->state, plan), "later_plans", true,
-                     "approvals", (int)verdict.approvals, "needed", (int)verdict.needed,
+    return json_pack("{s:b, s:o*, s:b, s:i, s:i, s:b, s:o, s:s?, s:o, s:o, s:s*, s:s*, s:o}",
+                     "open", open, "return", state_describe_return(c->state, plan), "later_plans",
+                     true, "approvals", (int)verdict.approvals, "needed", (int)verdict.needed,
                      "one_person", gate_one_person(rules, &facts), "rules", names, "ticket",
                      ticket_wanted(rules, plan->body, &facts), "message",
                      rc == 0 ? json_null() : api_text(err.msg), "delay",
                      delay_json(c, plan, open, concerned, n), "obstacle", obstacle.code,
-                     "blocked_by", blocker);
+                     "blocked_by", blocker, "barred", list_barred_users(rules, &facts, plan));
 }
 
 static void add_transfers(const struct api_context *c, const struct plan *plan, json_t *doc)

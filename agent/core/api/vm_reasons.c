@@ -136,6 +136,13 @@ static bool add_holds(const struct subject *s)
 
 /* ---- other hosts ---- */
 
+/* The command names the destination that the user has asked about. */
+static void advise_migration(const struct subject *s, const char *purpose, const char *command)
+{
+    reasons_add(s->answer, "advice", NULL, "%s, run: %s %s", purpose, command,
+                s->to != NULL ? SHELL("%s %s", s->argument, s->to) : SHELL("%s", s->argument));
+}
+
 /* Returns true if Skein itself may move the VM with its disks. Otherwise says why not. */
 static bool check_local_disk(const struct subject *s, bool is_return, bool can_move)
 {
@@ -162,8 +169,7 @@ static bool check_local_disk(const struct subject *s, bool is_return, bool can_m
                 rule == STORAGE_LOCAL_UNSET ? "not set" : storage_local_disk_rule_to_string(rule),
                 effect);
     if (can_move)
-        reasons_add(s->answer, "advice", NULL, "To move it once, run: %s",
-                    SHELL("skein migrate --copy-storage %s", s->argument));
+        advise_migration(s, "To move it once", "skein migrate --copy-storage");
     return false;
 }
 
@@ -342,11 +348,10 @@ static void explain_shut_off(const struct subject *s)
     reasons_add(s->answer, "shut-off", SHELL("skein vm start %s", s->argument),
                 "Policies do not move a VM that is shut off.");
     if (json_integer_at_path(s->vm, "local_disk_mib") > 0)
-        reasons_add(s->answer, "advice", NULL, "To move it with its local disk, run: %s",
-                    SHELL("skein migrate --mode offline --copy-storage %s", s->argument));
+        advise_migration(s, "To move it with its local disk",
+                         "skein migrate --mode offline --copy-storage");
     else
-        reasons_add(s->answer, "advice", NULL, "To move its definition, run: %s",
-                    SHELL("skein migrate --mode offline %s", s->argument));
+        advise_migration(s, "To move its definition", "skein migrate --mode offline");
 }
 
 static void explain_active(const struct subject *s)

@@ -51,7 +51,11 @@ static int write_answer(const struct api_context *c, const struct api_request *r
     bool has_host = index != MODEL_NONE && m->vms[index].host != MODEL_NONE;
     if (find_vm(c, r->id, has_host ? m->hosts[m->vms[index].host].name : NULL, &vm, err) < 0)
         return -(int)err->code;
-    if (to != NULL && (model_find_host(m, to) == MODEL_NONE || json_path_equals(vm, "host", to)))
+    if (to != NULL && json_path_equals(vm, "host", to))
+        return err_set(err, ERR_NOT_FOUND,
+                       "\"%.64s\" is not a possible destination, because the VM is already there",
+                       to);
+    if (to != NULL && model_find_host(m, to) == MODEL_NONE)
         return err_set(err, ERR_NOT_FOUND,
                        "\"%.64s\" is not a possible destination; try: skein host list", to);
 

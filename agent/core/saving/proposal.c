@@ -77,14 +77,16 @@ static void assume_sleeping_voter_wakes(struct model *m)
 }
 
 /* Another voter can sleep in its place. */
-static void keep_connected_voter_awake(const struct saving_proposal *p)
+static void keep_connected_voter_awake(struct saving_proposal *p)
 {
     int host = model_find_host(p->model, text_of(p->facts->request, "connected_to"));
     if (host == MODEL_NONE)
         return;
     struct model_host *h = &p->model->hosts[host];
-    if (h->voter == TRI_YES && h->can_wake != TRI_YES && h->reserve_obstacle == NULL)
-        h->reserve_obstacle = "this command is connected to it";
+    if (h->voter != TRI_YES || h->can_wake == TRI_YES || h->reserve_obstacle != NULL)
+        return;
+    h->reserve_obstacle = "this command is connected to it";
+    p->connected = h;
 }
 
 /* ---- the choices ---- */

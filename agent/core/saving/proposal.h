@@ -29,6 +29,7 @@ struct saving_proposal {
     json_t *params;        /* the policy's resulting parameters, and the schedule's defaults */
     json_t *added_params;  /* those that the proposal adds to the request's */
     bool proposes_reserve; /* no host can sleep without reserve=standby, which `params` now has */
+    const struct model_host *connected; /* stays awake only for the client, or is NULL */
     struct power_issuer_move issuer;
     json_t *disks;        /* from power_local_disks_list(), or NULL */
     bool proposes_copies; /* no host can sleep without copies, which the request does not allow */

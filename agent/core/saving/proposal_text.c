@@ -79,6 +79,20 @@ static void offer_copies(const struct saving_proposal *p, json_t *notes)
     json_object_set_new(note, "request", json_pack("{s:b}", "copy_disks", true));
 }
 
+/* A preferred or empty host can be a better choice than the voter that the proposal has. */
+static void note_connected_host(const struct saving_proposal *p, json_t *notes)
+{
+    if (p->connected == NULL || p->forecast.voter == NULL ||
+        !installed_host_may_sleep(p->connected))
+        return;
+    json_t *note = add_item(
+        notes, "connected-host",
+        "%s is left out, because this command would lose its connection during the wake test.",
+        p->connected->name);
+    add_detail(note,
+               "To consider that host too, run the command on another host or a workstation.");
+}
+
 json_t *saving_list_notes(const struct saving_proposal *p)
 {
     json_t *notes = json_array();
@@ -89,6 +103,7 @@ json_t *saving_list_notes(const struct saving_proposal *p)
     if (p->facts->is_paused)
         add_item(notes, "paused",
                  "Power saving is paused. To end the pause, run: skein power resume");
+    note_connected_host(p, notes);
     offer_sleeping_reserve(p, notes);
     offer_copies(p, notes);
     if (p->busy != NULL && saving_is_worthwhile(p))
@@ -166,8 +181,12 @@ static void add_tests(const struct saving_proposal *p, json_t *changes)
         add_item(changes, "wake-tests",
                  "Test %d of the hosts, one at a time: drain, power off, power on, restore.",
                  p->forecast.untested);
-    add_detail(change, "The tests take about %lld migration%s and %lld minutes.", migrations,
-               migrations == 1 ? "" : "s", (long long)saving_estimate_test_duration(p) / 60000);
+    long long minutes = saving_estimate_test_duration(p) / 60000;
+    if (migrations == 0)
+        add_detail(change, "The tests take about %lld minutes.", minutes);
+    else
+        add_detail(change, "The tests take about %lld migration%s and %lld minutes.", migrations,
+                   migrations == 1 ? "" : "s", minutes);
     if (p->facts->needs_approver)
         add_detail(change,
                    "Another user must approve the plans of each test, with skein plan approve.");

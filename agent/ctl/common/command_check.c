@@ -102,13 +102,24 @@ int command_preview(const struct cli *cli, const struct signer *signer, json_t *
     return 1;
 }
 
-int command_preview_unsigned(const struct cli *cli, json_t *command, struct err *err)
+int command_preview_for(const struct cli *cli, const struct sign_args *args, json_t *command,
+                        struct err *err)
 {
-    _cleanup_json_ json_t *preview = NULL;
-    if (command_check(cli, NULL, command, NULL, &preview, err) < 0)
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    _cleanup_json_ json_t *user = NULL, *preview = NULL;
+    if (args->key != NULL && sign_open(cli, args, &signer, err) < 0)
+        return -(int)err->code;
+    if (signer != NULL && command_check_find_user(cli, signer, &user, err) < 0)
+        return -(int)err->code;
+    if (command_check(cli, user, command, NULL, &preview, err) < 0)
         return -(int)err->code;
     command_print_warnings(json_at(preview, "warnings"));
     return 0;
+}
+
+int command_preview_unsigned(const struct cli *cli, json_t *command, struct err *err)
+{
+    return command_preview_for(cli, &(struct sign_args){0}, command, err);
 }
 
 void command_print_unsigned(const json_t *command)
@@ -117,11 +128,12 @@ void command_print_unsigned(const json_t *command)
     printf("would sign: %s\n", text != NULL ? text : "?");
 }
 
-int command_dry_run(const struct cli *cli, json_t *command, bool force, struct err *err)
+int command_dry_run(const struct cli *cli, const struct sign_args *args, json_t *command,
+                    bool force, struct err *err)
 {
     if (force)
         json_put_flag(command, "force", true);
-    if (command_preview_unsigned(cli, command, err) < 0)
+    if (command_preview_for(cli, args, command, err) < 0)
         return -(int)err->code;
     command_print_unsigned(command);
     return 0;

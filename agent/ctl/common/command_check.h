@@ -24,10 +24,14 @@ int command_preview(const struct cli *cli, const struct signer *signer, json_t *
                     struct err *err);
 /* For a dry run: prints the warnings that an admin would get, or fails with the refusal. */
 int command_preview_unsigned(const struct cli *cli, json_t *command, struct err *err);
+/* The same for the user whose key `args` names, if it names one. */
+int command_preview_for(const struct cli *cli, const struct sign_args *args, json_t *command,
+                        struct err *err);
 /* Prints the command that would be signed. */
 void command_print_unsigned(const json_t *command);
 /* Does both. With `force`, the leader skips its safety checks. */
-int command_dry_run(const struct cli *cli, json_t *command, bool force, struct err *err);
+int command_dry_run(const struct cli *cli, const struct sign_args *args, json_t *command,
+                    bool force, struct err *err);
 /* Returns a new response with "changed": false, in place of that of an unchanged command. */
 json_t *command_unchanged_response(const struct signer *signer, const json_t *command);
 /* Like sign_post(), but after command_preview(). See "changed" in *ret. */

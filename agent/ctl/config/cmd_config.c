@@ -301,14 +301,15 @@ static int read_values(const struct cli *cli, bool dry_run, json_t *values, stru
 }
 
 /* A dry run reads no standard input, so the leader cannot check the value "-". */
-static int preview_change(const struct cli *cli, json_t *values, struct err *err)
+static int preview_change(const struct cli *cli, const struct sign_args *sign, json_t *values,
+                          struct err *err)
 {
     _cleanup_json_ json_t *known = json_object(), *settings = NULL, *compared = NULL;
     _cleanup_json_ json_t *command = json_pack("{s:s, s:O}", "type", "config-set", "values", known);
     JSON_EACH_MEMBER (key, value, values)
         if (!text_is(json_string_value(value), "-"))
             json_object_set(known, key, value);
-    if (json_object_size(known) > 0 && command_preview_unsigned(cli, command, err) < 0)
+    if (json_object_size(known) > 0 && command_preview_for(cli, sign, command, err) < 0)
         return -(int)err->code;
     /* Only the agent's shell knows the keys and their ranges. */
     if (cli_call(cli, "/v1/config", NULL, &settings, err) < 0 ||
@@ -350,7 +351,7 @@ static CLI_COMMAND(
     if (read_values(cli, a.dry_run, values, err) < 0)
         return cli_usage(cli, "%s", err->msg);
     if (a.dry_run)
-        return preview_change(cli, values, err) < 0 ? cli_failed(err) : 0;
+        return preview_change(cli, &a.sign, values, err) < 0 ? cli_failed(err) : 0;
     return change(cli, &a.sign, values, !a.no_test, err) < 0 ? cli_failed(err) : 0;
 }
 

@@ -257,7 +257,7 @@ static int give(struct cli *cli, const struct order *order, struct order_args *a
     if (maintenance && check_empty(cli, a->force, &shut_off, err) < 0)
         return cli_failed(err);
     if (a->dry_run) {
-        if (command_dry_run(cli, command, a->force, err) < 0)
+        if (command_dry_run(cli, &a->sign, command, a->force, err) < 0)
             return cli_failed(err);
         shut_off_print(stdout, shut_off);
         return 0;

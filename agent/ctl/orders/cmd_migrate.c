@@ -113,7 +113,8 @@ static int losses_read(const char *list, struct migration_choice *c, struct err 
 
 /* Adds the VMs that must migrate together with this VM to the command, and their data to *mib.
  * Fails if the leader can make no plan. */
-static int add_group(const struct cli *cli, json_t *command, int64_t *mib, struct err *err)
+static int add_group(const struct cli *cli, json_t *command, bool is_dry_run, int64_t *mib,
+                     struct err *err)
 {
     _cleanup_json_ json_t *preview = NULL, *with = json_array();
     const char *uuid = text_of(command, "uuid");
@@ -125,6 +126,11 @@ static int add_group(const struct cli *cli, json_t *command, int64_t *mib, struc
     if (text_at(preview, "nothing") != NULL)
         return err_set(err, ERR_CONFLICT, "%s", text_at(preview, "nothing"));
     JSON_EACH (move, json_at(preview, "moves")) {
+        if (is_dry_run)
+            text_print_line(cli_text_stream(cli), "%s would move to %s: %s, ~%s, downtime ~%s",
+                            text_of(move, "vm"), text_of(move, "to"),
+                            MIB_TEXT(number_at(move, "mib")), MS_TEXT(number_at(move, "ms")),
+                            MS_TEXT(number_at(move, "downtime_ms")));
         if (strcmp(text_or(move, "uuid", uuid), uuid) == 0)
             continue;
         text_print_line(stderr, "%s must migrate too, because a rule keeps the VMs together",
@@ -150,7 +156,7 @@ static int post_request(const struct cli *cli, const struct signer *signer, cons
     int64_t mib =
         sat_add(MAX(number_at(vm, "memory_mib"), 0), MAX(number_at(vm, "local_disk_mib"), 0));
     /* A signed request gets the same refusal. */
-    if (add_group(cli, command, &mib, err) < 0 && is_dry_run)
+    if (add_group(cli, command, is_dry_run, &mib, err) < 0 && is_dry_run)
         return -(int)err->code;
     if (command_preview(cli, signer, command, err) < 0)
         return -(int)err->code;

@@ -357,7 +357,7 @@ static CLI_COMMAND(
     json_object_set_new(rule, "enforcement", json_string(args.should ? "should" : "must"));
     _cleanup_json_ json_t *command = json_pack("{s:s, s:o}", "type", "rule-add", "rule", rule);
     if (args.dry_run)
-        return command_dry_run(cli, command, args.force, err) < 0 ? cli_failed(err) : 0;
+        return command_dry_run(cli, &args.sign, command, args.force, err) < 0 ? cli_failed(err) : 0;
     _cleanup_(freep) char *path = force_prepare(cli, "/v1/rules", command, args.force);
     if (sign_previewed(cli, &args.sign, TAKE_PTR(command), path, &answer, err) < 0)
         return cli_failed(err);

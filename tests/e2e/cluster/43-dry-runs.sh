@@ -13,7 +13,7 @@ jq -n '{schema: "skein.snapshot/1", taken_at: (now | todate),
     vms: [range(1; 3) | {name: "vm\(.)", uuid: "00000000-0000-4000-8000-00000000000\(.)", host: "hv\(.)", state: "running",
         persistent: true, vcpus: 1, cpu_used_cores: 0.2, memory_mib: 40000}]}' >"$SIM_FOLDER/fleet"
 chmod 644 "$SIM_FOLDER/fleet"
-check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/fleet" --voters 3 --policies enforce_rules
+check "a cluster comes up" sim_of_own --snapshot "$SIM_FOLDER/fleet" --voters 3 --policies enforce_rules --power
 echo hv1 >"$WORK/eye"
 check "and knows its VMs" wait_until 30 guests_known 2
 is_upgraded() { skein status -o json | jq -e '.cluster_version.version != "0.7"'; }
@@ -41,11 +41,15 @@ done
 check "a dry run needs no key" prints "would sign" exits 0 skein freeze --for 1h --dry-run
 check "it shows the warnings" prints "replaces the hold of vm2" skein vm hold --for 1h --dry-run vm2
 check "and the role that a user lacks" prints "requires the admin role" exits 1 skein ha enable --dry-run $(as operator)
+check "also for a setting" prints "requires the admin role" exits 1 skein config set --dry-run limits.total 3 $(as operator)
+check "it names an unknown policy in a tag" prints "there is no policy office_hour" skein vm tag --dry-run vm1 power_policy=office_hour
+check "and what a migration costs" prints "vm1 would move to hv3" skein migrate --dry-run vm1 hv3
 check "and why no plan is possible" prints "hv2" exits 1 skein migrate --dry-run vm1 hv2
 check "a host with a VM cannot take a wake test" prints "hv1" exits 1 skein host drill --dry-run hv1
 check "a standing order is previewed" prints "would sign" \
     skein order add --dry-run --policy-file "$REPO/policies/thermal_relief.lua" --moves-per-hour 5
-check "also as JSON" jq -e '.dry_run and .previews[0].command.type == "freeze"' <(skein freeze --for 1h --dry-run -o json)
+check "power saving says why it leaves this host out" wait_until 30 prints "hv1 is left out" skein power enable --dry-run
+check "a preview can be JSON" jq -e '.dry_run and .previews[0].command.type == "freeze"' <(skein freeze --for 1h --dry-run -o json)
 check "a local hold has no dry run" exits 2 skein vm hold --local --for 1h --dry-run vm1
 check "a URL with an impossible port is refused" prints "from 1 to 65535" exits 1 \
     skein config set --dry-run notices.console https://skein.example.org:99999
