@@ -42,7 +42,11 @@ int spare_hosts_find_best(const struct model *m, const bool *among)
     /* A voter's reserve_obstacle does not count, because a rolling update is one while it lasts. */
     for (int h = 0; h < m->n_hosts; h++)
         candidates[h] = among[h] && (m->hosts[h].voter != TRI_YES || sleeping_reserve_is_on(m));
-    spare_order_choose(m, candidates, 1, &best);
+    /* The host's drain takes the disks away, even if power saving may not copy them. */
+    struct model drained = *m;
+    if (m->storage_local == STORAGE_LOCAL_DRAIN)
+        drained.storage_local = STORAGE_LOCAL_POWER;
+    spare_order_choose(&drained, candidates, 1, &best);
     return best;
 }
 

@@ -15,8 +15,8 @@ void spare_hosts_mark(const struct model *m, milli used_cores, bool *ret);
 /* Returns true if this drained host would be a spare host once it is back in service. */
 bool spare_hosts_include_after_restore(const struct model *m, int host);
 
-/* Returns the one of these hosts ([n_hosts]) that it is best to leave empty, or MODEL_NONE if none
- * of them can sleep. */
+/* Returns the one of these hosts ([n_hosts]) that it is best to drain and leave empty, or
+ * MODEL_NONE if none of them can sleep. */
 int spare_hosts_find_best(const struct model *m, const bool *among);
 
 /* Returns true if a new VM on a spare host would have its disks copied on its first night. A VM

@@ -91,6 +91,27 @@ static void the_host_that_should_sleep_goes_last(void **state _unused_)
     }
 }
 
+/* The empty host receives VMs in the first turn, and only a drain may copy their disks. */
+static void the_host_that_should_sleep_goes_last_with_local_disks(void **state _unused_)
+{
+    _cleanup_json_ json_t *s = fleet(3, 8);
+    json_object_set_new(s, "limits", json_pack("{s:s}", "reserve", "standby"));
+    json_object_set_new(s, "storage_local", json_string("drain"));
+    for (size_t i = 0; i < 3; i++)
+        set(s, "hosts", i, "storage",
+            json_pack("[{s:s, s:b, s:i}]", "name", "default", "shared", false, "free_mib", 900000));
+    for (size_t i = 0; i < 8; i++) {
+        set(s, "vms", i, "host", json_string(i < 4 ? "hv1" : "hv2"));
+        set(s, "vms", i, "storage", json_pack("[s]", "default"));
+        set(s, "vms", i, "local_disk_mib", json_integer(4096));
+    }
+    set(s, "hosts", 0, "power", json_pack("{s:b, s:b}", "can_wake", true, "standby_allowed", true));
+    _cleanup_json_ json_t *f = forecast(s, 1, 0);
+    const json_t *last = json_array_get(json_object_get(f, "waves"), 2);
+    assert_string_equal(json_string_value(json_array_get(json_object_get(last, "hosts"), 0)),
+                        "hv0");
+}
+
 static void a_vm_that_cannot_move_keeps_its_host_alone_back(void **state _unused_)
 {
     _cleanup_json_ json_t *s = fleet(4, 8);
@@ -184,6 +205,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_first_hosts_vms_move_twice),
         cmocka_unit_test(the_host_that_should_sleep_goes_last),
+        cmocka_unit_test(the_host_that_should_sleep_goes_last_with_local_disks),
         cmocka_unit_test(a_vm_that_cannot_move_keeps_its_host_alone_back),
         cmocka_unit_test(a_guest_leaves_a_nat_network_only_if_that_is_allowed),
         cmocka_unit_test(no_turn_takes_the_reserve),
