@@ -1,4 +1,5 @@
 /* all_scenarios_starts.c - VMs that should run start again without a user. See all_script.h. */
+#include "agent/core/state/hosts.h"
 #include "tests/sim/all_script.h"
 
 #define CRASH_RESTARTS 3 /* the default of ha.crash_restarts */
@@ -59,6 +60,24 @@ static void vm_leaves_before_its_start(struct sim *s)
     FOR_EACH_PLAN (p, s->witness)
         if (p->items[0].move->type == PLAN_START && text_is(p->items[0].move->to, "hv2"))
             EXPECT(s, p->items[0].permit == NULL);
+}
+
+/* The destination falls silent before the source is sure that the VM has stayed. */
+static void vm_crashes_beside_removed_destination(struct sim *s)
+{
+    s->all->longest_migration = 4 * MINUTE;
+    request_migration(s, 0, HV4);
+    EXPECT_WITHIN(s, MINUTE, s->migrations[0].active);
+    ha_kill_vm(s, 0);
+    sim_wait(s, 2000); /* the destination reports that it lacks the VM */
+    s->hosts[HV4].libvirt_down_until = s->now + 10 * MINUTE;
+    run_for(s, ALL_NOTICED_MS);
+    force_for_hosts(s, "maintenance", HV4);
+    s->all->hosts[HV4].removed_at = s->now;
+    agent_crash(s, &s->hosts[HV4], 0);
+    EXPECT_WITHIN(s, MINUTE, state_host_is_removed(s->witness, "hv4"));
+    EXPECT_WITHIN(s, 15 * MINUTE, ha_running_on(s, 0) == HV1);
+    s->all->longest_migration = 5000;
 }
 
 static void restart_replaces_old_definition(struct sim *s)
@@ -178,6 +197,8 @@ const struct all_scenario all_start_scenarios[] = {
      .arrange = delay_starts_on_hv2},
     {"vm-leaves-before-its-start", 4, "", "2", .play = vm_leaves_before_its_start,
      .arrange = delay_starts_on_hv2},
+    {"vm-crashes-beside-removed-destination", 4, "removals", "1",
+     .play = vm_crashes_beside_removed_destination},
     {"restart-replaces-old-definition", 4, "ha", "4", .play = restart_replaces_old_definition},
     {"restart-wakes-beside-booting-host", 6, "ha standby", "4",
      .play = restart_wakes_beside_booting_host},

@@ -264,6 +264,16 @@ static const struct outcome table[] = {
      .message = "the VM was not migrated, and is shut off on {source}",
      .proof = "the VM is not on the destination"},
 
+    /* The source waits for an answer that a removed destination never gives. */
+    {.types = OUTCOME_MIGRATION,
+     .stages = OUTCOME_LATE,
+     .when = {YES(DESTINATION_IS_REMOVED), YES(SHUT_OFF_ON_SOURCE), YES(DESTINATION_IS_CLEAR),
+              NO(HAS_ARRIVED), NO(IS_OFFLINE)},
+     .state = FAILED,
+     .code = ERR_CONFLICT,
+     .message = "the VM was not migrated, and is shut off on {source}",
+     .proof = "the destination has been removed from the cluster"},
+
     /* The VM of an offline migration is also shut off while its source is still copying it. */
     {.types = OUTCOME_MIGRATION,
      .stages = OUTCOME_LATE,

@@ -441,6 +441,8 @@ void settle_begin(struct action *a, struct step *s, const char *why);
 uint64_t settle_ask_there(const struct action *a, struct step *s); /* the request */
 void settle_look_here(struct action *a, struct step *s);           /* ADOPTED: fills a->here */
 void settle_tick(struct action *a, struct step *s);
+/* Gives up at the next tick if only the destination's silence keeps the outcome open. */
+void settle_stop_waiting_for_destination(struct action *a, const struct step *s);
 void settle_watch(struct action *a, struct step *s); /* NEEDS_OPERATOR */
 /* True: it was an answer to this action. */
 bool settle_hv(struct action *a, const struct step *s, const struct hv_result *result);

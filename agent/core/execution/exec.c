@@ -354,6 +354,8 @@ static int check_start(const struct exec *e, const struct step *s, const Skein__
         bool open = a->state == EXEC_NEEDS_OPERATOR;
         if (move->definition_digest != NULL && (a->type != PLAN_START || open))
             continue; /* a migration that a host's failure has left open delays no restart */
+        if (move->type == PLAN_START && open && a->is_closed_by_leader)
+            continue; /* such a migration ends here once its VM runs again */
         if (a->type == PLAN_PREPARE_COPY && move->type != PLAN_PREPARE_COPY)
             continue; /* it gives way */
         if ((busy || open) && strcmp(a->record->uuid, move->uuid) == 0)
@@ -432,8 +434,11 @@ static void ask_about_open_actions(struct exec *e, struct step *s, const char *u
 {
     for (size_t i = 0; i < e->n && e->leader[0] != '\0'; i++) {
         struct action *a = e->actions[i];
-        bool is_open = a->state == EXEC_NEEDS_OPERATOR && !a->is_closed_by_leader;
-        if (is_open && a->type == PLAN_MIGRATE && text_is(a->record->uuid, uuid))
+        if (a->type != PLAN_MIGRATE || !text_is(a->record->uuid, uuid))
+            continue;
+        if (a->state == EXEC_SETTLE)
+            settle_stop_waiting_for_destination(a, s);
+        else if (a->state == EXEC_NEEDS_OPERATOR && !a->is_closed_by_leader)
             exec_send_report(e, a, s, action_report(a, s));
     }
 }

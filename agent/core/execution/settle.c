@@ -507,6 +507,15 @@ static void give_up(struct action *a, struct step *s)
             a, s, "the outcome of the migration is unknown; check both hosts (virsh list --all)");
 }
 
+void settle_stop_waiting_for_destination(struct action *a, const struct step *s)
+{
+    if (a->finished || a->migrating || !a->record->job_over)
+        return;
+    bool is_shut_off = a->here.known && a->here.seen.state == SKEIN__VM_STATE__VM_STOPPED;
+    if (is_shut_off && a->agreed == SETTLED_NOT)
+        a->deadline_mono = s->now.mono;
+}
+
 void settle_tick(struct action *a, struct step *s)
 {
     if (a->round)
