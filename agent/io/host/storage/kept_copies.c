@@ -170,6 +170,31 @@ int kept_copies_add(const char *disk, const char *uuid, struct err *err)
     return 0;
 }
 
+static void release_unwritten_space(int fd)
+{
+    off_t size = lseek(fd, 0, SEEK_END), hole = 0, data = 0;
+    /* Unwritten space counts as data for as long as it is in the page cache. */
+    posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    while (data < size && (hole = lseek(fd, data, SEEK_HOLE)) >= 0 && hole < size) {
+        data = lseek(fd, hole, SEEK_DATA);
+        if (data < 0)
+            data = size;
+        if (fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, hole, data - hole) < 0)
+            return;
+    }
+}
+
+int kept_copies_add_unfinished(const char *disk, const char *uuid, struct err *err)
+{
+    if (kept_copies_add(disk, uuid, err) < 0)
+        return -(int)err->code;
+    _cleanup_(freep) char *path = kept_copies_format_path(disk, uuid, SUFFIX);
+    _cleanup_(closep) int fd = open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
+    if (fd >= 0)
+        release_unwritten_space(fd);
+    return 0;
+}
+
 int kept_copies_create(const char *disk, const char *uuid, char **ret_path, struct err *err)
 {
     struct stat st;

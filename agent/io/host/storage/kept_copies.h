@@ -47,6 +47,9 @@ int kept_copies_make_directory(const char *disk, struct err *err);
 bool kept_copies_can_add(const char *disk, const char *uuid);
 /* Turns a disk that nothing uses into the VM's kept copy. After a failure, it is where it was. */
 int kept_copies_add(const char *disk, const char *uuid, struct err *err);
+/* Likewise for the file of an unfinished transfer. It gives back the space that was allocated in
+ * advance, because the space that a kept copy occupies shows how much of it has arrived. */
+int kept_copies_add_unfinished(const char *disk, const char *uuid, struct err *err);
 /* Makes sure that the VM has a kept copy of this disk, which may consist of the notice alone. The
  * caller frees *ret_path. */
 int kept_copies_create(const char *disk, const char *uuid, char **ret_path, struct err *err);

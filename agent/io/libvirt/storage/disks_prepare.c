@@ -357,7 +357,8 @@ static int remove_old_file(virConnectPtr conn, const struct disk_move *move,
                            const struct copy *copy, struct err *err)
 {
     const char *path = copy->disk.path;
-    if (copy->is_patched && copy->is_own && kept_copies_add(path, move->vm->uuid, err) == 0)
+    if (copy->is_patched && copy->is_own &&
+        kept_copies_add_unfinished(path, move->vm->uuid, err) == 0)
         return 0;
     return leftovers_delete_volume(conn, copy->pool, path, err);
 }

@@ -311,7 +311,10 @@ static bool keep_as_copy(virConnectPtr conn, const struct host_pool *pool,
     struct err err;
     if (!record->is_reusable || (record->kind == FILE_KIND_OLD_DISK && record->checksum[0] == '\0'))
         return false;
-    if (kept_copies_add(record->path, record->uuid, &err) < 0) {
+    int rc = record->kind == FILE_KIND_OLD_DISK
+                 ? kept_copies_add(record->path, record->uuid, &err)
+                 : kept_copies_add_unfinished(record->path, record->uuid, &err);
+    if (rc < 0) {
         log_info("VM %s: no copy is kept: %s", record->vm, err.msg);
         return false;
     }

@@ -56,6 +56,15 @@ static void kept_copy_is_private_and_no_image(void **state _unused_)
     run("test $(stat -c %a disk) = 640 && cmp -i 512 original disk");
 }
 
+static void unfinished_copy_occupies_only_what_has_arrived(void **state _unused_)
+{
+    struct err err;
+    run("rm -f disk; fallocate -l 64M disk; dd if=original of=disk conv=notrunc,fsync status=none");
+    assert_ok(kept_copies_add_unfinished(disk, UUID, &err), &err);
+    assert_in_range(kept_copies_measure(disk, UUID), 1, 8 << 20);
+    run("cmp -i 512 -n 1000000 original " KEPT " && rm " KEPT);
+}
+
 static void linked_file_is_never_changed(void **state _unused_)
 {
     struct err err;
@@ -289,6 +298,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(kept_copy_is_private_and_no_image),
+        cmocka_unit_test(unfinished_copy_occupies_only_what_has_arrived),
         cmocka_unit_test(linked_file_is_never_changed),
         cmocka_unit_test(only_kept_copies_are_deleted),
         cmocka_unit_test(all_copies_go_and_nothing_else),
