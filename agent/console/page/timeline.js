@@ -1,7 +1,7 @@
 /** Who moved what, when and why: the records of skein history. */
 import { callSeldom } from './api.js'
 import { h } from './dom.js'
-import { duration, sentence, time } from './format.js'
+import { duration, memory, sentence, time } from './format.js'
 import { badge, card, longTable, planLink, vmLink } from './parts.js'
 
 /**
@@ -19,6 +19,8 @@ import { badge, card, longTable, planLink, vmLink } from './parts.js'
  * @property {string | null} plan
  * @property {string | null} message
  * @property {number | null} downtime_ms
+ * @property {number} [transferred_mib]
+ * @property {number} [saved_mib]
  * @property {{key: string, old: string | null, new: string | null}[]} [changes]
  */
 
@@ -42,10 +44,11 @@ export function whyOf({ plan, reason, changes = [] }) {
 
 /** @param {Entry} entry */
 function row(entry) {
-  const { vm, uuid, host, to, state, downtime_ms: downtime } = entry
+  const { vm, uuid, host, to, state, downtime_ms: downtime, transferred_mib: sent, saved_mib: saved } = entry
   const prefix = entry.event === 'prepare-copy' ? 'prepare-copy ' : ''
   return [time(entry.at), to ? `${prefix}${host ?? '?'} → ${to}` : `${entry.event} ${host ?? ''}`, vm && uuid && vmLink(vm, uuid),
-    state && [badge(state), typeof downtime === 'number' && ` downtime ${duration(downtime)}`, entry.message && ` ${entry.message}`],
+    state && [badge(state), typeof downtime === 'number' && ` downtime ${duration(downtime)}`,
+      sent !== undefined && ` · sent ${memory(sent)}`, saved !== undefined && ` · ${memory(saved)} was already there`, entry.message && ` ${entry.message}`],
     entry.person ?? entry.approvers, whyOf(entry)]
 }
 

@@ -111,12 +111,14 @@ json_t *timeline_record_json(const struct view *view, const Skein__TimelineRecor
         r->vm == NULL && r->uuid != NULL ? view_vm(view, r->uuid, NULL) : NULL;
     return json_pack(
         "{s:o, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, "
-        "s:s?, s:s?, s:o, s:o?, s:o*}",
+        "s:s?, s:s?, s:o, s:o*, s:o*, s:o?, s:o*}",
         "at", canon_time(r->at_ms), "event", r->event, "vm", vm != NULL ? vm->name : r->vm, "uuid",
         r->uuid, "host", r->host, "to", r->to, "state", r->state, "person", r->person, "approvers",
         r->approvers, "cause", r->cause, "reason", r->reason, "plan", r->plan, "policy", r->policy,
         "roll", r->roll, "message", r->message, "downtime_ms",
-        r->has_downtime_ms ? json_integer(r->downtime_ms) : json_null(), "parameters",
+        r->has_downtime_ms ? json_integer(r->downtime_ms) : json_null(), "transferred_mib",
+        r->has_transferred_mib ? json_integer(sat_signed(r->transferred_mib)) : NULL, "saved_mib",
+        r->has_saved_mib ? json_integer(sat_signed(r->saved_mib)) : NULL, "parameters",
         ran ? migration_request(&item->move->how) : NULL, "changes", changes_json(r));
 }
 

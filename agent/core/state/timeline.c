@@ -160,6 +160,10 @@ Skein__TimelineRecord *timeline_record_of(const struct plan *p, const struct pla
         r->message = state != SKEIN__ACTION_STATE__ACTION_SUCCEEDED ? label(report->message) : NULL;
         r->has_downtime_ms = report->has_downtime_ms;
         r->downtime_ms = report->downtime_ms;
+        r->has_transferred_mib = report->has_transferred_mib;
+        r->transferred_mib = report->transferred_mib;
+        r->has_saved_mib = report->has_saved_mib;
+        r->saved_mib = report->saved_mib;
     }
     return r;
 }

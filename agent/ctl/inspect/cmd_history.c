@@ -57,6 +57,8 @@ static const struct table_column columns[] = {
     {"BY", .path = "person", .other = "approvers"},
     {"APPROVED BY", .path = "approvers", .wide = true},
     {"DOWNTIME", .path = "downtime_ms", .unit = CELL_MS, .wide = true},
+    {"COPIED", .path = "transferred_mib", .unit = CELL_MIB, .wide = true},
+    {"NOT SENT", .path = "saved_mib", .unit = CELL_MIB, .wide = true},
     {"PLAN", .path = "plan"},
     {"WHY", .cell = why_cell, .wrap = true},
 };
@@ -151,7 +153,7 @@ CLI_COMMAND(
     OPTION("--user NAME", a.user, "show only what this user requested or approved"),
     OPTION_NUMBER("-n, --limit N", a.limit, LIMIT_DEFAULT, LIMIT_MAX,
                   "show the newest N records (default: 50)"),
-    HELP_ENTRY("-o wide", "add the approvers and the downtime"),
+    HELP_ENTRY("-o wide", "add the approvers, the downtime, and the data sent and saved"),
     EXAMPLES("  skein history\n"
              "  skein history web1\n"
              "  skein history hv3 --since 7d\n"
