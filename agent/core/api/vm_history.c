@@ -40,6 +40,16 @@ static void consider(struct history *h, const Skein__TimelineRecord *r)
     *last = CODEC_COPY(r);
 }
 
+/* The reason of a policy's plan for several VMs names only the first of them. */
+static void use_own_reason(Skein__TimelineRecord *r, const struct plan *p,
+                           const struct plan_move *m)
+{
+    if (!plan_move_is_policy_power(p->body, m) || !is_nonempty(m->reason))
+        return;
+    free(r->reason);
+    r->reason = xasprintf("policy %s: %s", p->body->policy, m->reason);
+}
+
 static void read_history(const struct state *state, const char *uuid, struct history *h)
 {
     Skein__TimelineRecord *const *records;
@@ -51,6 +61,8 @@ static void read_history(const struct state *state, const char *uuid, struct his
             if (!text_is(p->body->moves[k].uuid, uuid))
                 continue;
             Skein__TimelineRecord *r = timeline_record_of(p, &p->items[k]);
+            if (r != NULL)
+                use_own_reason(r, p, &p->body->moves[k]);
             consider(h, r);
             skein__timeline_record__free_unpacked(r, NULL);
         }

@@ -344,7 +344,17 @@ static void add_policies(const struct subject *s)
 
 static void explain_shut_off(const struct subject *s)
 {
+    const char *host = text_of(s->vm, "host");
+    enum host_condition condition =
+        reports_judge_by_name(s->c->view, s->c->state, s->c->step, host);
+    bool is_host_away = condition == CONDITION_UNREACHABLE || condition == CONDITION_OFF;
     vm_reasons_add_desired_state(s->vm, s->answer);
+    if (is_host_away && json_integer_at_path(s->vm, "local_disk_mib") > 0) {
+        reasons_add(s->answer, "local-disk", SHELL("skein why %s", host),
+                    "Its disks are only on %s, so it cannot start before that host has returned.",
+                    host);
+        return;
+    }
     reasons_add(s->answer, "shut-off", SHELL("skein vm start %s", s->argument),
                 "Policies do not move a VM that is shut off.");
     if (json_integer_at_path(s->vm, "local_disk_mib") > 0)
@@ -366,6 +376,10 @@ static void explain_active(const struct subject *s)
         reasons_add(s->answer, "returns", SHELL("skein restore %s", home->host),
                     "It returns to %s when you restore that host, which %s has set to %s.",
                     home->host, home->vote->person, admin_state_name(home->state));
+    if (home != NULL && json_integer_at_path(s->vm, "local_disk_mib") > 0)
+        reasons_add(s->answer, "returns", NULL,
+                    "If power saving would copy its disks away again, it returns only with: %s",
+                    SHELL("skein restore --return %s", home->host));
 
     bool can_move = add_hosts(s);
     bool may_copy = check_local_disk(s, false, can_move);

@@ -2,6 +2,7 @@
 
 #include "agent/core/api/ha.h"
 #include "agent/core/api/reasons.h"
+#include "agent/core/ha/failures.h"
 #include "proto/base/remedy.h"
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
@@ -50,6 +51,18 @@ static void add_stop(const json_t *desired, json_t *answer)
                     text_at(desired, "stops_at"));
 }
 
+static void add_final_stop(const json_t *desired, json_t *answer)
+{
+    const char *since = text_at(desired, "since");
+    if (json_path_equals(desired, "source", "host") && since != NULL)
+        reasons_add(answer, "stays-off", NULL,
+                    "Its host reported it as shut off at %.19sZ, and Skein had not stopped it. It "
+                    "stays off until a user starts it.",
+                    since);
+    else
+        reasons_add(answer, "stays-off", NULL, "It stays off until a user starts it.");
+}
+
 void vm_reasons_add_desired_state(const json_t *vm, json_t *answer)
 {
     const json_t *desired = json_at(vm, "desired");
@@ -63,7 +76,7 @@ void vm_reasons_add_desired_state(const json_t *vm, json_t *answer)
     else if (json_path_equals(desired, "state", "off-until"))
         add_start(desired, answer);
     else if (json_path_equals(desired, "state", "off"))
-        reasons_add(answer, "stays-off", NULL, "It stays off until a user starts it.");
+        add_final_stop(desired, answer);
 }
 
 /* ---- outages ---- */
@@ -94,13 +107,30 @@ static const char *find_next_command(const json_t *status, const char *host)
     return NULL;
 }
 
+/* Returns the crashes within an hour if they are why the VM is not restarted, and otherwise 0. */
+static size_t count_excess_crashes(const struct api_context *c, const char *uuid)
+{
+    const Skein__VmRecord *vm = ha_vm(state_ha(c->state), uuid);
+    size_t limit = ha_read_vm_failure_settings(state_settings(c->state)).crash_restarts;
+    return vm != NULL && ha_vm_is_down_after_crash(vm) && vm->n_crashes_ms > limit
+               ? vm->n_crashes_ms
+               : 0;
+}
+
 /* The VM is not protected, and its host reports it as shut off. */
-static void add_down_on_own_host(const struct vm_question *q, json_t *answer)
+static void add_down_on_own_host(const struct api_context *c, const struct vm_question *q,
+                                 json_t *answer)
 {
     const char *name = text_of(answer, "vm");
     const char *argument = shell_choose_vm_name_or_uuid(name, text_of(answer, "uuid"));
+    size_t n_crashes = count_excess_crashes(c, text_of(answer, "uuid"));
     if (json_path_is_true(q->vm, "desired.awaits_host"))
         vm_reasons_add_desired_state(q->vm, answer);
+    else if (n_crashes > 0)
+        reasons_add(answer, "unprotected", SHELL("skein vm start %s", argument),
+                    "It should run, but its crashes within an hour (%zu) exceed the "
+                    "setting " HA_CRASH_RESTARTS_KEY ", so Skein does not restart it.",
+                    n_crashes);
     else
         reasons_add(answer, "unprotected", SHELL("skein vm start %s", argument),
                     "It should run, but has stopped without a shutdown. No restart is pending.");
@@ -116,7 +146,7 @@ void vm_reasons_add_outage(const struct api_context *c, const struct vm_question
     _cleanup_json_ json_t *record = api_describe_vm_protection(c, text_of(q->vm, "uuid"));
     const char *obstacle = text_at(record, "obstacle.reason");
     if (obstacle != NULL && json_path_equals(q->vm, "state", "stopped")) {
-        add_down_on_own_host(q, answer);
+        add_down_on_own_host(c, q, answer);
         return;
     }
     if (text_at(record, "waiting") != NULL)

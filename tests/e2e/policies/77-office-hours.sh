@@ -79,5 +79,6 @@ has_moved_with_disk() {
 }
 check "that VM has started on another host, with its data" has_moved_with_disk
 check "the VM that a user has stopped stays off" guest_is manual hv1 "shut off"
+check "why says that Skein has not stopped it" prints "Skein had not stopped it" skein why manual
 check "nothing is reported" wait_until 30 omits SKEIN_VM_NOT_STARTED skein status
 check "no sanitizer complains" sanitizer_is_silent
