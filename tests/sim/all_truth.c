@@ -158,6 +158,11 @@ static void note_permit(struct sim *s, const struct plan *p, const struct plan_m
     /* The class "start" ends the shutdown of the fallback "restart". */
     if (m->type == PLAN_START && list_has_word("user start", ' ', p->body->class))
         vm->start_requested = true;
+    /* High availability does that instead if the restored host has failed. */
+    const struct all_vm *v = &s->all->vms[sim_vm_index(s, m->uuid)];
+    if (m->type == PLAN_START && v->drain_stop != DRAIN_STOP_NONE &&
+        !admin_drains(state_admin(s->witness), s->hosts[v->drained_host].name))
+        vm->start_requested = true;
     if (m->type == PLAN_COPY_STORAGE)
         s->all->vms[sim_vm_index(s, m->uuid)].disk_moving_at = s->now;
 }

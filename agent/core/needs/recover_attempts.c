@@ -1,4 +1,5 @@
 /* needs/recover_attempts.c - derives constraints on a VM's restart from earlier attempts. */
+#include "agent/core/ha/desired.h"
 #include "agent/core/ha/failures.h"
 #include "agent/core/needs/recover_priv.h"
 #include "agent/core/state/starts.h"
@@ -145,5 +146,7 @@ json_t *recovery_format_restart_reason(const struct recovery_round *r, const Ske
         return json_sprintf("%s verified with a fence device that %s is fenced", by, host);
     if (proof == HA_PROOF(LEASE))
         return json_sprintf("%s is lost, and a storage lease guards the VM", host);
+    if (vm->desired != NULL && vm->desired->source != DECIDED_BY(USER))
+        return json_string("the VM is due to start again, and no host holds it");
     return json_string("an operator requested the restart, and no host holds the VM");
 }
