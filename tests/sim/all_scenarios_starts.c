@@ -80,6 +80,16 @@ static void vm_crashes_beside_removed_destination(struct sim *s)
     s->all->longest_migration = 5000;
 }
 
+/* The request arrives before the leader has planned the start. */
+static void rebooted_host_stays_up_for_its_vm(struct sim *s)
+{
+    ha_power_off(s, &s->hosts[HV4], MINUTE);
+    EXPECT_WITHIN(s, 3 * MINUTE, ha_vm(state_ha(s->witness), s->uuids[0])->n_holders == 0);
+    EXPECT(s, !all_send(s, json_pack("{s:s, s:s}", "type", "standby", "host", "hv4")));
+    EXPECT(s, strstr(text_of(s->all->answer, "error.message"), "is due to start again") != NULL);
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) == HV4);
+}
+
 static void restart_replaces_old_definition(struct sim *s)
 {
     world_set(
@@ -199,6 +209,8 @@ const struct all_scenario all_start_scenarios[] = {
      .arrange = delay_starts_on_hv2},
     {"vm-crashes-beside-removed-destination", 4, "removals", "1",
      .play = vm_crashes_beside_removed_destination},
+    {"rebooted-host-stays-up-for-its-vm", 4, "standby", "4",
+     .play = rebooted_host_stays_up_for_its_vm},
     {"restart-replaces-old-definition", 4, "ha", "4", .play = restart_replaces_old_definition},
     {"restart-wakes-beside-booting-host", 6, "ha standby", "4",
      .play = restart_wakes_beside_booting_host},

@@ -312,6 +312,16 @@ static const struct outcome table[] = {
      .state = SUCCEEDED,
      .proof = "the VM is running"},
 
+    /* A host that has entered standby instead is never idle, and reports nothing. */
+    {.types = OUTCOME_START,
+     .stages = OUTCOME_LATE,
+     .when = {NO(SOURCE_HAS_REPORTED), YES(SOURCE_IS_CLEAR)},
+     .state = FAILED,
+     .code = ERR_UNAVAILABLE,
+     .cause = CAUSE_HOST_AWAY,
+     .message = "{source} has not started the VM",
+     .proof = "the VM does not run on the source"},
+
     /* If the VM is active but not running, QEMU may still be starting. */
     {.types = STARTS,
      .stages = OUTCOME_LATE,

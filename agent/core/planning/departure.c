@@ -3,6 +3,7 @@
 #include "agent/core/fleet/bmc_state.h"
 #include "agent/core/fleet/wake_on_lan.h"
 #include "agent/core/fleet/woken_host.h"
+#include "agent/core/ha/desired.h"
 #include "agent/core/model/connectivity.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/orders/tags.h"
@@ -377,14 +378,20 @@ int departure_check_wakers(const struct departures *d, const char *host, struct 
 /* ---- the checks ---- */
 
 static int check_no_vm_awaits_start(const struct departures *d, const struct view_host *h,
-                                    struct err *err)
+                                    enum departure_kind kind, struct err *err)
 {
-    if (state_get_cluster_shutdown_or_start(d->state) == NULL)
-        return 0;
-    for (size_t i = 0; i < h->n_vms; i++) {
-        const Skein__VmRecord *vm = ha_vm(state_ha(d->state), h->vms[i]->uuid);
-        if (vm != NULL && text_is(vm->host, h->name) && state_vm_starts_with_cluster(d->state, vm))
+    Skein__VmRecord *const *vms = NULL;
+    for (size_t i = 0, n = ha_vms_of(state_ha(d->state), h->name, &vms); i < n; i++) {
+        const Skein__VmRecord *vm = vms[i];
+        if (!text_is(vm->host, h->name))
+            continue;
+        if (state_get_cluster_shutdown_or_start(d->state) != NULL &&
+            state_vm_starts_with_cluster(d->state, vm))
             return err_set(err, ERR_CONFLICT, "its VM %s starts with the cluster", vm->name);
+        if (kind == DEPARTURE_STANDBY && desired_awaits_own_host(vm))
+            return err_set(err, ERR_CONFLICT,
+                           "its VM %s is due to start again; to leave it off, run: %s", vm->name,
+                           SHELL("skein ha acknowledge %s", vm->name));
     }
     return 0;
 }
@@ -423,7 +430,7 @@ static int find_obstacle(const struct departures *d, const struct view_host *h,
         return -(int)err->code;
     if (kind == DEPARTURE_WAKE_TEST && check_manager_allows_power_off(h, err) < 0)
         return -(int)err->code;
-    if (check_no_vm_awaits_start(d, h, err) < 0 || check_duties_are_covered(d, h, err) < 0 ||
+    if (check_no_vm_awaits_start(d, h, kind, err) < 0 || check_duties_are_covered(d, h, err) < 0 ||
         check_no_own_work(d, h, kind, err) < 0)
         return -(int)err->code;
     if (kind != DEPARTURE_UPDATE && wake_on_lan_check_card(h->capability, err) < 0)
