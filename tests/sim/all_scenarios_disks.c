@@ -138,6 +138,15 @@ static void disk_move_is_cancelled_without_hypervisor(struct sim *s)
     EXPECT_WITHIN(s, 2 * MINUTE, !has_open_plan(s));
 }
 
+static void vm_is_deleted_during_disk_move(struct sim *s)
+{
+    begin_disk_move(s);
+    ha_user_shuts_down(s, 0);
+    world_set(s, HV4, 0, (struct dom){0});
+    s->all->vms[0].is_deleted = true;
+    EXPECT_WITHIN(s, MINUTE, !has_open_plan(s));
+}
+
 const struct all_scenario all_disk_scenarios[] = {
     {"host-returns-after-disk-move", 4, "ha", "4", .play = host_returns_after_disk_move,
      .arrange = share_pool},
@@ -151,5 +160,6 @@ const struct all_scenario all_disk_scenarios[] = {
      .arrange = share_pool},
     {"disk-move-is-cancelled-without-hypervisor", 4, "", "4",
      .play = disk_move_is_cancelled_without_hypervisor},
+    {"vm-is-deleted-during-disk-move", 4, "", "4", .play = vm_is_deleted_during_disk_move},
     {0},
 };

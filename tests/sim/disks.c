@@ -205,6 +205,9 @@ void disks_reported(struct sim *s, const struct plan_item *i, const char *outcom
     char copy[DISK_NAME];
     if (i->permit == NULL) /* it was never begun */
         return;
+    /* A user's confirmation that the VM is gone says nothing about its disk. */
+    if (strstr(or_empty(i->report->message), "has confirmed that the VM was deleted") != NULL)
+        return;
     snprintf(copy, sizeof copy, "%s-vda-%.12s", s->vm_names[vm], i->permit->id);
     bool told = strcmp(outcome, "needs-operator") == 0, copied = strcmp(d->used, copy) == 0;
     if (!told && copied != (strcmp(outcome, "succeeded") == 0))

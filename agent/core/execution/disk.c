@@ -238,10 +238,13 @@ static void disk_tick(struct exec *e _unused_, struct action *a, struct step *s)
         return;
     }
     if (now >= a->deadline_mono) { /* not a word since */
+        const char *cause = a->here.err.code == ERR_NOT_FOUND
+                                ? "the VM, its disk or the pool is no longer on the host"
+                                : "the hypervisor is not responding";
+        _cleanup_(freep) char *why = xasprintf("%s, so the location of the disk is unknown", cause);
         if (a->state != EXEC_SETTLE)
-            action_goto(a, s, EXEC_SETTLE, "the hypervisor is not responding");
-        action_needs_operator(
-            a, s, "the hypervisor is not responding, so the location of the disk is unknown");
+            action_goto(a, s, EXEC_SETTLE, cause);
+        action_needs_operator(a, s, why);
     } else if (since >= (a->look_job != 0 ? EXEC_JOB_PATIENCE : LOOK_EVERY)) {
         action_start_vm_state_query(a, s);
     }
@@ -309,6 +312,10 @@ static bool disk_hv(struct exec *e, struct action *a, struct step *s,
         return false;
     a->look_job = 0;
     bool begun = a->state == EXEC_RUNNING || a->state == EXEC_ADOPTED || a->state == EXEC_SETTLE;
+    a->here.err = result->err;
+    /* Waiting does not bring a deleted VM back. The next good answer restores the deadline. */
+    if (result->err.code == ERR_NOT_FOUND && begun)
+        a->deadline_mono = MIN(a->deadline_mono, s->now.mono + EXEC_AGREE_ODD);
     if (result->err.code == ERR_OK && begun)
         seen(e, a, s, &result->disk);
     else if (result->err.code == ERR_OK && a->state == EXEC_NEEDS_OPERATOR)
