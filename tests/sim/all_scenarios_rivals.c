@@ -145,6 +145,18 @@ static void relief_passes_moved_vm(struct sim *s)
     EXPECT_WITHIN(s, 2 * MINUTE, all_count_vms(s, HV1) < s->n_vms);
 }
 
+/* The plan moves the VMs to hv5 one by one, and that host is cut off during the first migration. */
+static void drain_passes_undecided_migration(struct sim *s)
+{
+    cordon_all_but(s, HV4, HV5);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s], s:i}", "type", "drain", "hosts", "hv4",
+                                    "concurrency", 1)));
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV5) == 1);
+    ha_isolate(s, HV5, 8 * MINUTE);
+    send_for_hosts(s, "uncordon", HV1);
+    EXPECT_WITHIN(s, 4 * MINUTE, all_count_vms(s, HV4) == 0);
+}
+
 /* More than two slots would not shorten a step then. */
 static void slow_links(struct sim *s)
 {
@@ -169,6 +181,8 @@ const struct all_scenario all_rival_scenarios[] = {
      .arrange = close_window_of_first_host},
     {"refused-migrations-wait-once", 4, "", "44444", .play = refused_migrations_wait_once},
     {"relief-passes-moved-vm", 3, "api-1", "11111", .play = relief_passes_moved_vm},
+    {"drain-passes-undecided-migration", 5, "", "4444", .play = drain_passes_undecided_migration,
+     .arrange = slow_links},
     {"failed-source-frees-slot", 5, "", "45", .play = failed_source_frees_slot},
     {"drain-claims-link", 6, "sites", "453", .play = drain_claims_link},
     {0},

@@ -289,25 +289,32 @@ static bool delays_other_work(const struct drive *v)
     return false;
 }
 
+/* The policy's next plan can choose another destination. */
+static bool can_be_replanned(const struct plan *p, const struct plan_item *item)
+{
+    bool is_necessary = p->body->policy[0] != '\0' && !work_of(p->body)->is_preference;
+    return is_necessary && item->move->type == PLAN_MIGRATE && !plan_item_live(item);
+}
+
 static bool delays_later_step(const struct drive *v)
 {
     const struct plan *p = v->p;
     const struct plan_move *m = v->i->move;
     for (size_t i = 0; p->state == SKEIN__PLAN_STATE__PLAN_ONGOING && i < p->body->n_moves; i++) {
         const struct plan_move *later = p->items[i].move;
-        if (later->step > m->step && !plan_action_ended(plan_item_state(&p->items[i])) &&
-            facts_host_is_reachable(v, later->from) && facts_host_is_reachable(v, later->to) &&
-            !facts_hypervisor_is_down(v, later->from) && !may_rest_on(v, later, m))
+        if (later->step <= m->step || plan_action_ended(plan_item_state(&p->items[i])))
+            continue;
+        if (!facts_host_is_reachable(v, later->from) || facts_hypervisor_is_down(v, later->from))
+            continue;
+        if (facts_host_is_reachable(v, later->to) && !may_rest_on(v, later, m))
+            return true;
+        /* Its VM can go elsewhere, but only after this action has ended. A pending action gives up
+         * a lost destination by itself (wait_for_hosts()). */
+        if (plan_item_live(v->i) && long_gone(v, later->to, SHORT_PATIENCE_MS) &&
+            can_be_replanned(p, &p->items[i]))
             return true;
     }
     return false;
-}
-
-/* The policy's next plan can choose another destination. */
-static bool can_be_replanned(const struct drive *v)
-{
-    bool is_necessary = v->p->body->policy[0] != '\0' && !work_of(v->p->body)->is_preference;
-    return is_necessary && v->i->move->type == PLAN_MIGRATE && !plan_item_live(v->i);
 }
 
 static bool is_total_limit_reached(const struct drive *v, const struct plan_move *waiting)
@@ -367,7 +374,7 @@ bool driver_holds_up_others(const struct drive *v)
         return false;
     if (delays_later_step(v))
         return true;
-    msec patience = can_be_replanned(v) ? SHORT_PATIENCE_MS : LEADER_HELD_UP_MS;
+    msec patience = can_be_replanned(v->p, v->i) ? SHORT_PATIENCE_MS : LEADER_HELD_UP_MS;
     if (!long_gone(v, m->from, LEADER_HELD_UP_MS) && !long_gone(v, m->to, patience))
         return false;
     return v->p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING || delays_other_work(v);
