@@ -46,7 +46,7 @@ check "and its data" is_whole hv2
 check "the source keeps the disk, but no overlay" wait_until 20 eval 'has_copy hv1 db.raw && has_no_overlay hv1'
 check "the VM moves back" migrates db hv1
 check "without sending the data that the host has" test "$(moved_mib saved_mib)" -ge 28
-check "the history says so too" test "$(skein history -o json | jq '[.records[].saved_mib] | max')" -ge 28
+check "the history says so too" test "$(skein_on hv1 history -o json | jq '[.records[].saved_mib] | max')" -ge 28
 check "as its plan has foreseen" shows 'any(.. | objects; .unchanged_mib >= 28)'
 check "the VM has its data" is_whole hv1
 check "no edit of the definition is reported" is_healthy
