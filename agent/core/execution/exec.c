@@ -354,7 +354,8 @@ static int check_start(const struct exec *e, const struct step *s, const Skein__
         bool open = a->state == EXEC_NEEDS_OPERATOR;
         if (move->definition_digest != NULL && (a->type != PLAN_START || open))
             continue; /* a migration that a host's failure has left open delays no restart */
-        if (move->type == PLAN_START && open && a->is_closed_by_leader)
+        bool is_closed_migration = a->type == PLAN_MIGRATE && open && a->is_closed_by_leader;
+        if (move->type == PLAN_START && is_closed_migration)
             continue; /* such a migration ends here once its VM runs again */
         if (a->type == PLAN_PREPARE_COPY && move->type != PLAN_PREPARE_COPY)
             continue; /* it gives way */

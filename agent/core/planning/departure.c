@@ -389,9 +389,10 @@ static int check_no_vm_awaits_start(const struct departures *d, const struct vie
             state_vm_starts_with_cluster(d->state, vm))
             return err_set(err, ERR_CONFLICT, "its VM %s starts with the cluster", vm->name);
         if (kind == DEPARTURE_STANDBY && desired_awaits_own_host(vm))
-            return err_set(err, ERR_CONFLICT,
-                           "its VM %s is due to start again; to leave it off, run: %s", vm->name,
-                           SHELL("skein ha acknowledge %s", vm->name));
+            return err_set(
+                err, ERR_CONFLICT, "its VM %s is due to start again; to leave it off, run: %s",
+                vm->name,
+                SHELL("skein ha acknowledge %s", shell_choose_vm_name_or_uuid(vm->name, vm->uuid)));
     }
     return 0;
 }
