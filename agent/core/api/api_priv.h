@@ -1,4 +1,4 @@
-/* api_priv.h - what the parts of the API share: api.c routes and waits, api/command.c takes
+/* api_priv.h - what the parts of the API share: api.c routes, calls.c waits, command.c takes
  * what people signed, api/show.c renders, api/status.c sums up. */
 #ifndef SKEIN_AGENT_CORE_API_API_PRIV_H
 #define SKEIN_AGENT_CORE_API_API_PRIV_H
@@ -18,7 +18,7 @@
 #include "agent/core/orders/rulebook.h"
 #include "agent/core/orders/tokens.h"
 
-/* ---- calls that wait: api.c ---- */
+/* ---- calls that wait: calls.c, relay.c and answers.c ---- */
 
 /* Who gets the answer, and until when. */
 struct caller {
