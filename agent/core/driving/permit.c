@@ -257,11 +257,13 @@ static bool may_rest_on(const struct drive *v, const struct plan_move *m,
         return true;
     if (plan_move_is_in_place(m) || plan_move_is_in_place(earlier))
         return false;
+    const Skein__VmDetail *vm;
+    enum tri has_stayed = facts_find_vm(v->view, v->s, earlier, &vm);
+    if (earlier->type == PLAN_MIGRATE && has_stayed == TRI_NO)
+        return false;
     if (strcmp(earlier->from, m->to) == 0)
         return true;
-    const Skein__VmDetail *vm;
-    return strcmp(domain_of(v, earlier->from), domain_of(v, m->to)) == 0 &&
-           facts_find_vm(v->view, v->s, earlier, &vm) != TRI_YES;
+    return has_stayed != TRI_YES && strcmp(domain_of(v, earlier->from), domain_of(v, m->to)) == 0;
 }
 
 /* The move of an earlier step that did not come about and that this one may rest on, or NULL. */
