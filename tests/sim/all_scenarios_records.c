@@ -34,6 +34,24 @@ static void crashed_vm_arrives_unlisted(struct sim *s)
     EXPECT(s, !s->doms[HV4][0].present && has_finding(s, "SKEIN_VMS_DOWN"));
 }
 
+/* The source fails between the result of the migration and its next report. */
+static void down_vm_leaves_failing_host(struct sim *s)
+{
+    disable_crash_restarts(s);
+    ha_kill_vm(s, 0);
+    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_VMS_DOWN"));
+    request_offline_migration(s, 0, HV1);
+    all_approve_plans(s, 100);
+    msec ended_at, until = s->now + MINUTE;
+    while (all_count_results(s, 0, ALL_ACTION(SUCCEEDED), 0, &ended_at) == 0 && s->now < until)
+        sim_wait(s, 1);
+    ha_power_off(s, &s->hosts[HV4], 3 * MINUTE);
+    run_for(s, MINUTE);
+    const Skein__VmRecord *record = ha_vm(state_ha(s->witness), s->uuids[0]);
+    EXPECT(s, record != NULL && text_is(record->host, s->hosts[HV1].name));
+    EXPECT(s, has_finding(s, "SKEIN_VMS_DOWN"));
+}
+
 /* The agent of the destination dies before it reports the incoming VM. */
 static void migrate_to_unreachable_host(struct sim *s)
 {
@@ -62,6 +80,35 @@ static void unreported_arrival_survives(struct sim *s)
         EXPECT(s, !has_finding(s, "SKEIN_VMS_DOWN"));
     const Skein__HostRecord *host = ha_host(state_ha(s->witness), s->hosts[HV4].name);
     EXPECT(s, host != NULL && host->failure == 0);
+}
+
+/* The destination has the only definition, although the record still names the source. */
+static void arrival_loses_power_beside_silent_source(struct sim *s)
+{
+    request_migration(s, 0, HV5);
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV5) == 1);
+    agent_crash(s, &s->hosts[HV4], 4 * MINUTE);
+    agent_crash(s, &s->hosts[HV5], 4 * MINUTE);
+    s->ha->hosts[HV4].bmc = s->ha->hosts[HV5].bmc = BMC_NONE;
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) == HV5);
+    ha_power_off(s, &s->hosts[HV5], AGENT_RESTART_MS);
+    for (msec until = s->now + 2 * MINUTE; s->now < until; step(s))
+        EXPECT(s, s->doms[HV5][0].present);
+    EXPECT_WITHIN(s, 4 * MINUTE, ha_running_on(s, 0) >= 0);
+}
+
+/* The second migration from hv1 is in a later step, and needs only that the VM has left hv4. */
+static void vm_follows_unconfirmed_departure(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s}}", "type", "config-set", "values",
+                                    "limits.outflow_per_host", "1")));
+    json_t *moves =
+        json_pack("[{s:s, s:s}, {s:s, s:s}, {s:s, s:s}]", "uuid", s->uuids[0], "to", "hv3", "uuid",
+                  s->uuids[1], "to", "hv5", "uuid", s->uuids[2], "to", "hv4");
+    EXPECT(s, all_send_as(s, "cora", json_pack("{s:s, s:o}", "type", "spread", "moves", moves)));
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV5) == 1);
+    ha_isolate(s, HV5, 8 * MINUTE);
+    EXPECT_WITHIN(s, 4 * MINUTE, ha_running_on(s, 2) == HV4);
 }
 
 /* The VM cannot start on its host, so a user moves it while the cluster start still waits. */
@@ -152,10 +199,15 @@ const struct all_scenario all_record_scenarios[] = {
     {"crashed-vm-arrives-unlisted", 4, "", "4", .play = crashed_vm_arrives_unlisted},
     {"crashed-vm-arrives-unlisted-0.7", 4, "", "4", .play = crashed_vm_arrives_unlisted,
      .arrange = run_old_agents},
+    {"down-vm-leaves-failing-host", 4, "", "4", .play = down_vm_leaves_failing_host},
     {"unreported-arrival-loses-power", 4, "", "1", .play = unreported_arrival_loses_power},
     {"unreported-arrival-survives", 4, "", "1", .play = unreported_arrival_survives},
     {"unreported-arrival-survives-0.7", 4, "", "1", .play = unreported_arrival_survives,
      .arrange = run_old_agents},
+    {"arrival-loses-power-beside-silent-source", 5, "ha", "4",
+     .play = arrival_loses_power_beside_silent_source, .arrange = slow_migrations},
+    {"vm-follows-unconfirmed-departure", 5, "", "141", .play = vm_follows_unconfirmed_departure,
+     .arrange = slow_migrations},
     {"vm-moves-offline-during-start", 4, "", "4", .play = vm_moves_offline_during_start},
     {"vm-moves-offline-during-start-0.7", 4, "", "4", .play = vm_moves_offline_during_start,
      .arrange = run_old_agents},

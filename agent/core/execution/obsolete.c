@@ -24,6 +24,9 @@ static enum hv_forget judge(const Skein__VmRecord *record, const Skein__VmDetail
     bool runs = record->state == HA_RECORD(RUNNING);
     if (text_is(record->obstacle, HA_OBSTACLE_TRANSIENT)) /* this may be its only definition */
         return HV_FORGET_NOTHING;
+    /* The same holds for the destination of a migration, until the source has reported. */
+    if (!active && ha_vm_is_down(record) && text_is(record->destination, host))
+        return HV_FORGET_NOTHING;
     if (ha_is_superseded(record, host) && !active && (runs || record->definition != NULL))
         return HV_FORGET_DEFINITION;
     if (!record->protect || !active)

@@ -20,6 +20,16 @@ void ha_set_destination(struct ha *ha, const char *uuid, const char *host, struc
     ha_commit(ha, vm, now);
 }
 
+void ha_note_arrival(struct ha *ha, const char *uuid, const char *host, struct ha_time now)
+{
+    const Skein__VmRecord *known = ha_vm(ha, uuid);
+    if (known == NULL || !ha_vm_is_down(known) || !text_is(known->destination, host))
+        return;
+    Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
+    ha_move_definition(vm, host);
+    ha_commit(ha, vm, now);
+}
+
 /* ---- shutdowns ---- */
 
 void ha_permit_shutdown(struct ha *ha, const char *uuid, const char *name, const char *host,

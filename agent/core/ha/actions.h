@@ -9,6 +9,9 @@
 /* The record follows the VM to this host as soon as its own host no longer has it. NULL: the
  * migration has not taken place. */
 void ha_set_destination(struct ha *ha, const char *uuid, const char *host, struct ha_time now);
+/* The migration has succeeded. The record of a VM that is down follows it at once, because its
+ * former host may fail before it has reported the departure. */
+void ha_note_arrival(struct ha *ha, const char *uuid, const char *host, struct ha_time now);
 
 /* The permit counts, because the host can fail before it reports the shutdown. Creates the record
  * of a VM that is to start again. */

@@ -151,8 +151,12 @@ int state_check_start_plan(const struct state *st, const struct plan_body *body,
 static void end_migration(struct state *st, const struct plan_move *move, Skein__ActionState result)
 {
     const Skein__VmRecord *vm = ha_vm(st->ha, move->uuid);
+    if (result == ACTION(SUCCEEDED)) {
+        ha_note_arrival(st->ha, move->uuid, move->to, state_ha_time(st));
+        return;
+    }
     /* The VM may have moved although an operator has to look. */
-    if (result == ACTION(SUCCEEDED) || result == ACTION(NEEDS_OPERATOR))
+    if (result == ACTION(NEEDS_OPERATOR))
         return;
     if (vm != NULL && text_is(vm->destination, move->to))
         ha_set_destination(st->ha, move->uuid, NULL, state_ha_time(st));
