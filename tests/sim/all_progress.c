@@ -242,7 +242,7 @@ static bool is_restart_due(const struct sim *s, int vm)
 }
 
 /* docs/how-to/shut-down-cluster.md: a protected VM starts with a recovery plan, which obeys freezes
- * and approval rules, and avoids a host that is being emptied. */
+ * and approval rules, and avoids a host that is being emptied or that other VMs have filled. */
 static bool may_start_protected_vm(const struct sim *s, int vm, int home)
 {
     const struct all_work work = {vm, "recovery", PRIORITY_EMERGENCY, NULL};
@@ -257,7 +257,9 @@ static bool may_start_protected_vm(const struct sim *s, int vm, int home)
             return false;
     }
     Skein__HostState state = admin_host_state(state_admin(s->witness), s->hosts[home].name);
-    if (state == SKEIN__HOST_STATE__HOST_UP || state == SKEIN__HOST_STATE__HOST_CORDONED)
+    bool is_in_service =
+        state == SKEIN__HOST_STATE__HOST_UP || state == SKEIN__HOST_STATE__HOST_CORDONED;
+    if (is_in_service && all_count_vms(s, home) < ALL_VMS_PER_HOST)
         return true;
     return all_has_destination(s, &work, home);
 }
