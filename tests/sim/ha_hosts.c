@@ -10,6 +10,10 @@
 static const struct dom gone;
 static const struct dom stopped = {
     .present = true, .persistent = true, .state = SKEIN__VM_STATE__VM_STOPPED};
+static const struct dom shut_down = {.present = true,
+                                     .persistent = true,
+                                     .was_shut_down = true,
+                                     .state = SKEIN__VM_STATE__VM_STOPPED};
 static const struct dom runs = {
     .present = true, .persistent = true, .state = SKEIN__VM_STATE__VM_RUNNING};
 
@@ -218,7 +222,7 @@ void ha_user_shuts_down(struct sim *s, int vm)
     s->ha->vms[vm].shut_down = true;
     s->ha->vms[vm].start_requested = false;
     s->counts->shutdowns++;
-    world_set(s, host, vm, stopped);
+    world_set(s, host, vm, shut_down);
 }
 
 /* ---- failures of VMs and clocks ---- */
@@ -357,7 +361,7 @@ static void guest_stops(struct sim *s, struct later *l)
     if (!was_asked || ha_running_on(s, vm) != host)
         return;
     SIM_TRACE(s, "%s: %s has shut down as requested", s->hosts[host].name, s->vm_names[vm]);
-    world_set(s, host, vm, stopped);
+    world_set(s, host, vm, shut_down);
 }
 
 static void request_shutdown(struct sim *s, int host, int vm, struct err *err)

@@ -48,7 +48,8 @@ struct ha_scenario;
 
 struct dom {
     bool present, persistent, job;
-    bool crashed; /* it is shut off because its process was killed */
+    bool crashed;       /* it is shut off because its process was killed */
+    bool was_shut_down; /* ... because its guest has shut down */
     bool paused_by_user;
     Skein__VmState state;
 };

@@ -711,6 +711,8 @@ static void carry_out(struct sim *s, struct sim_host *h, const struct hv_job *jo
             .present = d->present, .state = d->state, .persistent = d->persistent, .job = d->job};
         if (d->job)
             r->seen.job_ms = MAX(s->now - s->migrations[vm].began, (msec)1);
+        if (d->was_shut_down && d->state == SKEIN__VM_STATE__VM_STOPPED)
+            snprintf(r->seen.reason, sizeof r->seen.reason, "%s", HV_REASON_SHUT_DOWN);
         break;
     case HV_PRECHECK:
         if (s->unlocked && !job->move.unlocked)
