@@ -4,7 +4,7 @@
 #
 # needs: lab
 # duration: 90
-# covers: agent/core/permits/ agent/core/execution/exec.c
+# covers: agent/core/permits/ agent/core/execution/exec.c agent/core/execution/exec_start.c
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
