@@ -74,8 +74,6 @@ static bool emulation_fails(const json_t *vm, const json_t *from, const char *ru
         return false;
     if (text_is(running, text(from, "qemu")) && declares_fix(from, "emulated-writes"))
         return false;
-    if (!json_list_contains(json_object_get(from, "offers"), "accelerator:kvm"))
-        return false;
 
     bool names_emulator = false;
     JSON_EACH (need, needs)

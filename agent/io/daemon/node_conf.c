@@ -7,7 +7,9 @@
 #include "agent/io/config/policy_files.h"
 #include "agent/io/host/boot.h"
 #include "agent/io/managers/drivers.h"
+#include "planner/core/model/defects.h"
 #include "proto/base/sorted.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
 #include "tls/transport/transport.h"
@@ -23,6 +25,18 @@ static const char **sorted_voters(const struct config *config)
 
 /* That it can be woken is a matter of its configuration: of a driver, and of a card where packets
  * are to wake it. */
+/* The variable lets a test machine accept the risk for every agent.conf that is written on it. */
+static void set_fixed_defects(Skein__HostCapability *c, const struct config *config)
+{
+    const char *emulation = defect_get(QEMU_EMULATION_LOSES_WRITES)->name;
+    for (size_t i = 0; i < config->n_migration_fixed_defects; i++)
+        ARRAY_PUSH(c->fixed_defects, c->n_fixed_defects,
+                   xstrdup(config->migration_fixed_defects[i]));
+    if (text_is(getenv("SKEIN_ACCEPT_EMULATED_WRITES"), "1") &&
+        !texts_contain_n(c->fixed_defects, c->n_fixed_defects, emulation))
+        ARRAY_PUSH(c->fixed_defects, c->n_fixed_defects, xstrdup(emulation));
+}
+
 static void set_power(Skein__HostCapability *c, const struct config *config)
 {
     bool command = strcmp(config->power_driver, "command") == 0;
@@ -68,9 +82,7 @@ static Skein__HostCapability *own_capability(const struct config *config, const 
     c->has_issuer = c->issuer = is_nonempty(config->issuer_listen);
     c->migration_address = copy_or_null(null_if_empty(address));
     c->migration_ports = xstrdup(config->migration_ports);
-    for (size_t i = 0; i < config->n_migration_fixed_defects; i++)
-        ARRAY_PUSH(c->fixed_defects, c->n_fixed_defects,
-                   xstrdup(config->migration_fixed_defects[i]));
+    set_fixed_defects(c, config);
     c->mesh_address = xstrdup(config->mesh_listen);
     c->api_url = api_url(config);
     return c;

@@ -74,8 +74,9 @@ agent_start() {
         program=(setpriv --reuid skein --regid skein --clear-groups --no-new-privs --bounding-set -all
             env SKEIN_USE_HOSTD=1 /run/skein-build/bin/skein-agent)
     fi
+    # The guests run without KVM, and work around QEMU's defect themselves (guest/guest.c).
     # shellcheck disable=SC2016
-    in_host "$host" sh -c '
+    SKEIN_ACCEPT_EMULATED_WRITES=${SKEIN_ACCEPT_EMULATED_WRITES-1} in_host "$host" sh -c '
         rm -f /run/skein/agent.sock # of one that was killed
         setsid sh -c '\''echo $$ >/run/agent.pid; exec "$@" -c /etc/skein/agent.conf'\'' - "$@" \
             </dev/null >>/var/log/skein/agent.log 2>&1 9>&- &

@@ -89,7 +89,7 @@ static enum fit_code check_vmx(const struct model_vm *vm, const struct model_hos
     return FIT_OK;
 }
 
-bool fit_defects_is_emulated_beside_kvm(const struct model_vm *vm, const struct model_host *host)
+bool fit_defects_is_emulated(const struct model_vm *vm)
 {
     bool is_described = false; /* every definition from libvirt names its emulator */
     for (int i = 0; i < vm->n_needs; i++) {
@@ -98,7 +98,7 @@ bool fit_defects_is_emulated_beside_kvm(const struct model_vm *vm, const struct 
         if (text_is(vm->needs[i].kind, "emulator"))
             is_described = true;
     }
-    return is_described && texts_contain_n(host->offers.items, host->offers.n, OFFER_KVM);
+    return is_described;
 }
 
 enum fit_code fit_defects_check_copy(const struct model *m, const struct model_vm *vm, int source,
@@ -124,7 +124,7 @@ enum fit_code fit_defects_check(const struct model *m, const struct model_vm *vm
     if (rejects_topology(vm, to))
         return refuse(LIBVIRT_TOPOLOGY_FLAGS, vm, to, ret);
     const char *running = fit_running_qemu(m, vm, from);
-    if (vm->state == VM_RUNNING && fit_defects_is_emulated_beside_kvm(vm, from)) {
+    if (vm->state == VM_RUNNING && fit_defects_is_emulated(vm)) {
         const struct defect_host software = defect_host_running(DEFECT_HOST(from), running);
         if (defect_affects(QEMU_EMULATION_LOSES_WRITES, &software))
             return refuse_software(QEMU_EMULATION_LOSES_WRITES, vm, from->name, &software, ret);

@@ -17,9 +17,8 @@ static inline const char *fit_running_qemu(const struct model *m, const struct m
     return has_own_version ? vm->qemu : host->qemu;
 }
 
-/* Returns true if the VM runs without KVM although the host has it. A host without KVM is a test
- * installation, in which every VM is emulated, so a refusal there would leave nothing to test. */
-bool fit_defects_is_emulated_beside_kvm(const struct model_vm *vm, const struct model_host *host);
+/* Returns true if the VM's definition says that it runs without KVM. */
+bool fit_defects_is_emulated(const struct model_vm *vm);
 
 /* Returns FIT_OK or FIT_VERSION_DEFECT. ret may be NULL. */
 enum fit_code fit_defects_check(const struct model *m, const struct model_vm *vm, int source,

@@ -89,7 +89,7 @@ static void shape_key(const struct lower *l, int v, struct class_key *b)
     add_number(b, vm->implicit_ht);
     add_pointer(b, from->libvirt);
     add_strings(b, &from->fixed_defects);
-    add_number(b, fit_defects_is_emulated_beside_kvm(vm, from));
+    add_number(b, fit_defects_is_emulated(vm));
     add_strings(b, &vm->storage);
     add_strings(b, &vm->networks);
     add_number(b, fit_network_source_is_absent(from));

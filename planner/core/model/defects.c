@@ -94,8 +94,8 @@ static const struct defect defects[DEFECT_COUNT] = {
             .versions = {{"0", "9.0"}},
             .effect = "a migration can lose memory writes of a guest that runs without KVM",
             .reference = "QEMU commit 03bfc2188f06",
-            .response = "run the VM with KVM or on QEMU 9.0 or later, or migrate it while it is "
-                        "paused or shut off",
+            .response = "run the VM with KVM or on QEMU 9.0 or later, migrate it while it is "
+                        "paused or shut off, or accept the risk in migration.fixed_defects",
         },
     [QEMU_HIDES_ARCH_CAPABILITIES] =
         {

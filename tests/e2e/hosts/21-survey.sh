@@ -119,7 +119,7 @@ check "agents have a snapshot" wait_until 30 agents_see
 lasting() {
     jq -S '{limits: .limits | del(.plan_actions, .plan_bytes), hosts: .hosts | map(
                 del(.observed_at, .net_mbps, .pressure, .cpu.used_cores, .memory.used_mib, .numa[]?.free_mib, .storage[].free_mib, .temperature.trend_celsius_per_min) |
-                del(.incarnation, .lock_manager, .voter, .failure_domain, .power, .memory.overcommit, .memory.reserved_mib) |
+                del(.incarnation, .fixed_defects, .lock_manager, .voter, .failure_domain, .power, .memory.overcommit, .memory.reserved_mib) |
                 del(.cpu.features, .cpu.usable_models, .offers, .hooks, .interface_mbps, .zstd_mib_s) |
                 .connectivity = [.connectivity[]? | select(keys != ["name", "uplink"])]),
             vms: .vms | map(del(.cpu_used_cores, .cpu_steal_percent, .memory_used_mib, .io_mib_s, .iops, .net_mbps, .pressure) |
@@ -127,7 +127,7 @@ lasting() {
                 .needs = [.needs[]? | select(test("^(link|console|confinement|setting|writable|user|group|acl|owner|change)") | not)])}' "$1"
 }
 advice() {
-    "$SKEIN" survey --snapshot "$1" -o advice |
+    jq '.hosts[].fixed_defects = ["emulated-writes"]' "$1" | "$SKEIN" survey --snapshot - -o advice |
         jq -S '{stuck, differences, asleep: .night.hosts | length, hosts: .hosts | map({name, vms, loss, moves: .works.moves, stays: .works.stays})}'
 }
 alike() {

@@ -78,21 +78,23 @@ static void both_refuse_the_same_pairs(void **state _unused_)
 static void an_emulated_guest_stays_on_an_old_qemu(void **state _unused_)
 {
     static const struct {
-        const char *qemu, *state, *accelerator;
+        const char *qemu, *state, *accelerator, *offer, *fix;
         enum fit_code code;
     } cases[] = {
-        {"7.2.0", "running", NULL, FIT_VERSION_DEFECT},
-        {"7.2.0", "running", "accelerator:kvm", FIT_OK},
-        {"7.2.0", "paused", NULL, FIT_OK},
-        {"9.0.0", "running", NULL, FIT_OK},
+        {"7.2.0", "running", NULL, "accelerator:kvm", NULL, FIT_VERSION_DEFECT},
+        {"7.2.0", "running", NULL, "accelerator:", NULL, FIT_VERSION_DEFECT},
+        {"7.2.0", "running", NULL, "accelerator:", "emulated-writes", FIT_OK},
+        {"7.2.0", "running", "accelerator:kvm", "accelerator:kvm", NULL, FIT_OK},
+        {"7.2.0", "paused", NULL, "accelerator:", NULL, FIT_OK},
+        {"9.0.0", "running", NULL, "accelerator:", NULL, FIT_OK},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
-        _cleanup_json_ json_t *doc =
-            json_pack("{s:s, s:[{s:s, s:s, s:[s]}, {s:s}], s:[{s:s, s:s, s:s, s:[s, s*]}]}",
-                      "schema", "skein.snapshot/1", "hosts", "name", "a", "qemu", cases[i].qemu,
-                      "offers", "accelerator:kvm", "name", "b", "vms", "name", "v", "host", "a",
-                      "state", cases[i].state, "needs", "emulator:/q", cases[i].accelerator);
+        _cleanup_json_ json_t *doc = json_pack(
+            "{s:s, s:[{s:s, s:s, s:[s], s:[s*]}, {s:s}], s:[{s:s, s:s, s:s, s:[s, s*]}]}", "schema",
+            "skein.snapshot/1", "hosts", "name", "a", "qemu", cases[i].qemu, "offers",
+            cases[i].offer, "fixed_defects", cases[i].fix, "name", "b", "vms", "name", "v", "host",
+            "a", "state", cases[i].state, "needs", "emulator:/q", cases[i].accelerator);
         _cleanup_(freep) char *text = json_dumps(doc, 0);
         _cleanup_(model_freep) struct model *m = NULL;
         struct err err = {0};
