@@ -185,7 +185,7 @@ static int find_starts(const struct search *x, struct recovery *ret, struct err 
     if (x->p->is_forecast) {
         problem.effort = 1; /* only the greedy pass */
         int rc = run(x, &problem, ret, err);
-        if (rc < 0 || ret->n_missing == 0)
+        if (rc < 0 || ret->n_missing == 0 || x->p->is_greedy)
             return rc;
         recovery_done(ret);
         problem.effort = 0;

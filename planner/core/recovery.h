@@ -15,6 +15,7 @@ struct recovery_problem {
     const bool *may_wake;    /* [n_hosts] the host may be woken; NULL: none may */
     const bool *may_migrate; /* [n_vms] the VM may be migrated to make room; NULL: none may */
     bool is_forecast; /* faster mode: accept any host that fits, and wake all hosts at once */
+    bool is_greedy;   /* a forecast gives up on the VMs that its first pass cannot place */
     /* The policy's filter, as in planner_problem. Its scores count only if `ranks` is set. */
     void (*judge)(void *ctx, int vm, int host, struct planner_verdict *ret);
     void *judge_ctx;

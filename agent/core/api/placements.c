@@ -246,12 +246,14 @@ static void reserve(struct api_context *c, const json_t *request, json_t *vms, s
     json_object_set_new(answer, "reserved_seconds", json_integer((terms.until - now + 999) / 1000));
 }
 
-/* Returns the change for restart_risk.h, or NULL. A large cluster is not checked, because that
- * takes far longer than the placement. */
+/* Returns the change for restart_risk.h, or NULL. In a large cluster, the check takes far longer
+ * than the placement, so it is left out if it could not refuse. */
 static json_t *describe_restart_risk(const struct api_context *c, const struct place_job *job,
-                                     size_t n, const json_t *answer)
+                                     size_t n, const json_t *answer, bool only_warns)
 {
-    if (n == 0 || job->kind == PLACE_EXISTS || view_count(c->view) > ON_DEMAND_HOSTS)
+    if (n == 0 || job->kind == PLACE_EXISTS)
+        return NULL;
+    if (only_warns && view_count(c->view) > ON_DEMAND_HOSTS)
         return NULL;
     _cleanup_json_ json_t *placed = json_array();
     for (size_t i = 0; i < n; i++) {
@@ -336,7 +338,7 @@ static void reserve_and_answer(struct api_placements *p, struct api_context *c,
     _cleanup_json_ json_t *choice = json_pack(
         "{s:O, s:O, s:o, s:I, s:I, s:b}", "request", w->request, "vms", job->vms, "answer", answer,
         "n", (json_int_t)n, "seconds", (json_int_t)seconds, "only_warns", only_warns);
-    json_t *change = describe_restart_risk(c, job, n, answer);
+    json_t *change = describe_restart_risk(c, job, n, answer, only_warns);
     p->checks_restarts = change != NULL;
     if (change != NULL)
         restart_risk_judge(p->api, c, &w->caller, change, TAKE_PTR(choice),

@@ -255,6 +255,7 @@ json_t *restart_risk_describe_placement(const struct api_context *c, json_t *vms
 struct restart_question {
     json_t *change, *context;
     json_t *shortfalls; /* with the change; NULL until the first simulation has ended */
+    int64_t unchecked;  /* the hosts that this simulation has left out */
     restart_verdict_handler *done;
 };
 
@@ -305,6 +306,22 @@ static void judge_new_shortfalls(const struct restart_question *q, const json_t 
                                    text_of(change, "phrase"), n - WARNINGS_MAX));
 }
 
+static void judge_unchecked_hosts(const struct restart_question *q, json_t *warnings,
+                                  struct err *refusal)
+{
+    if (q->unchecked == 0)
+        return;
+    _cleanup_(freep) char *doubt = xasprintf(
+        "it is not known whether the protected VMs of %lld host%s can be restarted %s, "
+        "because too many hosts need a long search",
+        (long long)q->unchecked, q->unchecked == 1 ? "" : "s", text_of(q->change, "phrase"));
+    json_array_append_new(warnings, api_text(doubt));
+    if (refusal->code == ERR_OK)
+        err_set(refusal, ERR_CAPACITY,
+                "%s; resolve the shortfalls in skein ha status, add capacity, or add --force",
+                doubt);
+}
+
 /* Frees q. `earlier` lists the shortfalls without the change, and `failure` may be NULL. */
 static void conclude(struct api *api, struct api_context *c, const struct caller *caller,
                      struct restart_question *q, const json_t *earlier, const struct err *failure)
@@ -313,6 +330,7 @@ static void conclude(struct api *api, struct api_context *c, const struct caller
     struct restart_verdict verdict = {.warnings = warnings};
     if (failure == NULL) {
         judge_new_shortfalls(q, earlier, warnings, &verdict.refusal);
+        judge_unchecked_hosts(q, warnings, &verdict.refusal);
     } else {
         _cleanup_(freep) char *doubt =
             xasprintf("it is not known whether the protected VMs can be restarted %s: %.300s",
@@ -349,6 +367,8 @@ static void take_outcome(struct api *api, struct api_context *c, const struct ca
                                           .msg = "the worker returned no result"};
     struct restart_question *q = question;
     json_t *shortfalls = json_at(outcome, "shortfalls");
+    if (q->shortfalls == NULL)
+        q->unchecked = json_integer_value(json_at(outcome, "hosts_unchecked"));
     if (!json_is_array(shortfalls)) {
         conclude(api, c, caller, q, NULL, outcome == NULL ? failure : &incomplete);
     } else if (q->shortfalls != NULL || json_array_size(shortfalls) == 0) {

@@ -1,8 +1,8 @@
 /* restart_risk.h - refuses a change that leaves a protected VM without a host for a restart. Pure.
  *
  * The worker simulates the hosts' failures with the change. If VMs then cannot restart, it repeats
- * that without the change, because only a new risk is a reason to refuse. A simulation that fails
- * is a reason too. The voters do not repeat the check.
+ * that without the change, because only a new risk is a reason to refuse. A simulation that fails,
+ * or that leaves hosts out, is a reason too. The voters do not repeat the check.
  *
  * A change is a JSON object that describes both simulations. The functions that describe a change
  * return a new one, or NULL if no protected VM can be affected, so that no worker is needed. */

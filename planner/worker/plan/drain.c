@@ -208,6 +208,8 @@ static int add_shortfalls(const struct plan_request *request, const struct drain
     if (planning_simulate_ha_restarts(request, after, NULL, &check, err) < 0)
         return -(int)err->code;
     json_object_set(outcome, "shortfalls", json_object_get(check, "shortfalls"));
+    if (json_object_get(check, "hosts_unchecked") != NULL)
+        json_object_set(outcome, "hosts_unchecked", json_object_get(check, "hosts_unchecked"));
     return 0;
 }
 

@@ -1,5 +1,5 @@
 /* restart.c - checks whether the VMs of a failed host could restart. Host failures are simulated
- * one at a time, with the same search that the leader runs after a real failure. */
+ * with the same search that the leader runs after a real failure. */
 #include "planner/core/constraints/processor.h"
 #include "planner/core/constraints/sleeping_reserve.h"
 #include "planner/core/plan/applied.h"
@@ -8,12 +8,15 @@
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 
-#define HOSTS_PREVIEWED_MAX 64 /* a preview checks this many hosts, the fullest first */
 /* If the check only serves a warning, it stops once this many hosts have needed the slow search. */
 #define HARD_HOSTS_FOR_WARNING 8
-/* Each host's search reads all VMs, so a drain checks fewer hosts in a cluster with more VMs. */
-#define HOSTS_TIMES_VMS_FOR_DRAIN 160000
-#define HOSTS_FOR_DRAIN_MIN 8
+/* Each search reads all VMs, so a preview runs fewer searches in a cluster with more VMs. */
+#define SEARCHES_TIMES_VMS 160000
+#define SEARCHES_MIN 8
+/* A cluster with more hosts is first checked in this many groups. A group's failure then takes
+ * about 6 % of the capacity, which most clusters have to spare. */
+#define GROUPS 16
+#define GROUPS_MAX 64 /* the further ones are for hosts that rules keep out of the others */
 
 struct check {
     struct model *m;
@@ -253,12 +256,108 @@ static int check_host(struct check *c, int host, struct err *err)
     return rc;
 }
 
-/* ---- all hosts ---- */
+/* ---- groups of hosts ---- */
 
 struct load {
     int host;
     int64_t mib;
+    int group;       /* GROUPS_MAX: none */
+    bool is_checked; /* in its group */
 };
+
+/* Returns true if a restart's host can depend on where the VMs of another failed host are. A
+ * failed host takes no VMs, so a rule that only keeps VMs off one host does not. */
+static bool links_hosts(const struct model_rule *rule)
+{
+    if (!rule->must || rule->type == RULE_RUN_ON || rule->type == RULE_NOT_ON ||
+        rule->type == RULE_KEEP)
+        return false;
+    bool keeps_apart = rule->type == RULE_ANTI_AFFINITY || rule->type == RULE_SEPARATE ||
+                       rule->type == RULE_EXCLUSIVE;
+    return !keeps_apart || rule->scope != SCOPE_HOST;
+}
+
+static bool has_vm_on(const struct model *m, const struct model_rule *rule, int host)
+{
+    for (int i = 0; i < rule->n_vms; i++)
+        if (m->vms[rule->vms[i]].host == host)
+            return true;
+    return false;
+}
+
+/* Deals the hosts out to the groups, so that no rule links two hosts of one group. */
+static void assign_groups(const struct model *m, struct load *loads, int n)
+{
+    /* For each rule, the groups that have one of its VMs. */
+    _cleanup_(freep) uint64_t *used = xcalloc((size_t)m->n_rules + 1, sizeof *used);
+    _cleanup_(freep) int *own = xcalloc((size_t)m->n_rules + 1, sizeof *own);
+    for (int i = 0; i < n; i++) {
+        uint64_t closed = 0;
+        int n_own = 0, group = GROUPS_MAX;
+        for (int r = 0; r < m->n_rules; r++) {
+            if (links_hosts(&m->rules[r]) && has_vm_on(m, &m->rules[r], loads[i].host)) {
+                own[n_own++] = r;
+                closed |= used[r];
+            }
+        }
+        for (int k = 0; k < GROUPS_MAX && group == GROUPS_MAX; k++) {
+            int candidate = k < GROUPS ? (i + k) % GROUPS : k;
+            if ((closed >> candidate & 1) == 0)
+                group = candidate;
+        }
+        loads[i].group = group;
+        for (int k = 0; k < n_own && group < GROUPS_MAX; k++)
+            used[own[k]] |= UINT64_C(1) << group;
+    }
+}
+
+static bool restarts_all_vms(const struct check *c, const struct recovery *r, int host)
+{
+    const struct model_host *h = &c->m->hosts[host];
+    for (int k = 0; k < h->n_vms; k++)
+        if (c->restarts[h->vms[k]] && r->to[h->vms[k]] == MODEL_NONE)
+            return false;
+    return true;
+}
+
+/* Fails all hosts of the group at once. If a host's VMs restart then, they restart on the same
+ * hosts if it fails alone. The opposite does not hold, so the other hosts stay unchecked. */
+static int check_group(struct check *c, struct load *loads, int n, int group, struct err *err)
+{
+    _cleanup_(freep) int *sources = xcalloc((size_t)n, sizeof *sources);
+    _cleanup_(recovery_done) struct recovery r = {0};
+    struct recovery_problem problem = {.sources = sources, .is_forecast = true, .is_greedy = true};
+    for (int i = 0; i < n; i++)
+        if (loads[i].group == group)
+            sources[problem.n_sources++] = loads[i].host;
+    if (problem.n_sources == 0)
+        return 0;
+
+    struct check failed = *c;
+    _cleanup_(model_freep) struct model *m = failed.m = applied_new(c->m, NULL);
+    for (int i = 0; i < problem.n_sources; i++) {
+        struct model_host *h = &m->hosts[sources[i]];
+        h->qemu = NULL;
+        for (int k = 0; k < h->n_vms; k++)
+            assume_down(&failed, h->vms[k]);
+    }
+    problem.model = m;
+    if (recovery_plan_restarts(&problem, &r, err) < 0)
+        return -(int)err->code;
+
+    for (int i = 0; i < n; i++) {
+        const struct model_host *h = &c->m->hosts[loads[i].host];
+        if (loads[i].group != group || !restarts_all_vms(c, &r, loads[i].host))
+            continue;
+        loads[i].is_checked = true;
+        for (int k = 0; k < h->n_vms; k++)
+            if (c->restarts[h->vms[k]]) /* it can still have an obstacle */
+                add_shortfall(c, &r, h->vms[k]);
+    }
+    return 0;
+}
+
+/* ---- all hosts ---- */
 
 static int by_load(const void *a, const void *b)
 {
@@ -266,6 +365,34 @@ static int by_load(const void *a, const void *b)
     if (x->mib != y->mib)
         return x->mib > y->mib ? -1 : 1;
     return x->host - y->host;
+}
+
+/* Checks the fullest hosts first, within a limit on the effort. Returns how many it has checked. */
+static int check_hosts(struct check *c, const struct plan_request *request, struct load *loads,
+                       int n, struct err *err)
+{
+    int checked = 0, searches = n;
+    if (!request->every_host)
+        searches = MAX(SEARCHES_TIMES_VMS / MAX(c->m->n_vms, 1), SEARCHES_MIN);
+    if (!request->every_host && n > 2 * GROUPS) {
+        assign_groups(c->m, loads, n);
+        for (int group = 0; group < GROUPS_MAX; group++)
+            if (check_group(c, loads, n, group, err) < 0)
+                return -(int)err->code;
+    }
+    bool only_warns = request->kind == PLAN_KIND_DRAIN && request->restored == NULL;
+    for (int i = 0; i < n; i++) {
+        if (only_warns && c->hard_hosts == HARD_HOSTS_FOR_WARNING)
+            searches = 0;
+        if (!loads[i].is_checked && searches > 0) {
+            if (check_host(c, loads[i].host, err) < 0)
+                return -(int)err->code;
+            loads[i].is_checked = true;
+            searches--;
+        }
+        checked += loads[i].is_checked;
+    }
+    return checked;
 }
 
 int planning_simulate_ha_restarts(const struct plan_request *request, struct model *m,
@@ -286,17 +413,14 @@ int planning_simulate_ha_restarts(const struct plan_request *request, struct mod
         n += loads[n].mib > 0;
     }
     qsort(loads, (size_t)n, sizeof *loads, by_load);
-    int checked = 0, most = request->every_host ? n : MIN(n, HOSTS_PREVIEWED_MAX);
-    bool assumes_change =
-        request->rule != NULL || request->rules != NULL || request->placed != NULL;
-    bool warns = request->kind == PLAN_KIND_DRAIN || assumes_change;
-    if (request->kind == PLAN_KIND_DRAIN)
-        most = MIN(most, MAX(HOSTS_TIMES_VMS_FOR_DRAIN / MAX(m->n_vms, 1), HOSTS_FOR_DRAIN_MIN));
-    while (checked < most && !(warns && c.hard_hosts == HARD_HOSTS_FOR_WARNING))
-        if (check_host(&c, loads[checked++].host, err) < 0)
-            return -(int)err->code;
-    *ret = json_pack("{s:b, s:i, s:i, s:O}", "sufficient", json_array_size(c.shortfalls) == 0,
-                     "hosts", n, "hosts_checked", checked, "shortfalls", c.shortfalls);
+    int checked = check_hosts(&c, request, loads, n, err);
+    if (checked < 0)
+        return checked;
+    *ret = json_pack("{s:b, s:i, s:i, s:O}", "sufficient",
+                     checked == n && json_array_size(c.shortfalls) == 0, "hosts", n,
+                     "hosts_checked", checked, "shortfalls", c.shortfalls);
+    if (checked < n)
+        json_object_set_new(*ret, "hosts_unchecked", json_integer(n - checked));
     if (c.awaited != NULL)
         json_object_set_new(*ret, "waits_for",
                             json_pack("{s:s, s:I}", "host", c.awaited->name, "wake_seconds",

@@ -23,7 +23,7 @@
 #define TWO_VMS VM("db", "hv1", 40000, "") "," VM("erp", "hv2", 40000, "")
 #define CHECK_ALL "{\"kind\": \"restart\"}"
 
-static json_t *shortfalls(const char *hosts, const char *vms, const char *rules, const char *asked)
+static json_t *simulate(const char *hosts, const char *vms, const char *rules, const char *asked)
 {
     _cleanup_(freep) char *text =
         xasprintf("{\"schema\": \"skein.snapshot/1\", \"taken_at\": \"2026-12-01T00:00:00Z\","
@@ -38,7 +38,13 @@ static json_t *shortfalls(const char *hosts, const char *vms, const char *rules,
     assert_ok(planning_handle_with_builtin_policy(&request, "maintenance_drain", m, strlen(text),
                                                   &answer, &err),
               &err);
-    return json_incref(json_at(answer, "notes.shortfalls"));
+    return json_incref(json_at(answer, "notes"));
+}
+
+static json_t *shortfalls(const char *hosts, const char *vms, const char *rules, const char *asked)
+{
+    _cleanup_json_ json_t *outcome = simulate(hosts, vms, rules, asked);
+    return json_incref(json_at(outcome, "shortfalls"));
 }
 
 /* Takes list. remedy is a part of the first shortfall's remedy. */
@@ -110,6 +116,63 @@ static void a_drain_shows_its_shortfalls(void **state _unused_)
     assert_shortfalls(shortfalls(THREE_HOSTS, TWO_VMS, "",
                                  "{\"kind\": \"drain\", \"hosts\": [\"hv2\"], \"vms\": [\"erp\"]}"),
                       1, "MEMORY", "skein restore hv2");
+}
+
+/* ---- large clusters ---- */
+
+/* Each host has `each` VMs of `mib`. Rack r has the hosts from 10 * r on. */
+static json_t *simulate_large(int n_hosts, int each, int mib, const char *rules, const char *asked)
+{
+    _cleanup_(buf_done) struct buf hosts = {0}, vms = {0};
+    for (int h = 0; h < n_hosts; h++) {
+        buf_addf(&hosts, "%s" HOST("hv%d", "up", ", \"failure_domain\": \"r%d\""), h > 0 ? "," : "",
+                 h, h / 10);
+        for (int v = 0; v < each; v++)
+            buf_addf(&vms,
+                     "%s{\"name\": \"vm%d-%d\", \"host\": \"hv%d\", \"state\": \"running\", "
+                     "\"vcpus\": 1, \"cpu_used_cores\": 0.1, \"memory_mib\": %d}",
+                     h + v > 0 ? "," : "", h, v, h, h == n_hosts - 1 ? 1 : mib);
+    }
+    return simulate(hosts.data, vms.data, rules, asked);
+}
+
+static void the_emptiest_of_many_hosts_is_checked(void **state _unused_)
+{
+    _cleanup_json_ json_t *outcome = simulate_large(
+        300, 5, 8000,
+        "{\"name\": \"pin\", \"type\": \"run-on\", \"vms\": [\"vm299-0\"], \"hosts\": [\"hv299\"]}",
+        CHECK_ALL);
+    assert_int_equal(json_integer_at_path(outcome, "hosts_checked"), 300);
+    assert_null(json_at(outcome, "hosts_unchecked"));
+    assert_shortfalls(json_incref(json_at(outcome, "shortfalls")), 1, "RULE_RUN_ON", "pin");
+}
+
+/* The two VMs could swap their racks if their hosts failed together. */
+static void hosts_that_a_rule_links_do_not_fail_together(void **state _unused_)
+{
+    static const char rules[] =
+        "{\"name\": \"apart\", \"type\": \"anti-affinity\", \"scope\": \"failure_domain\", "
+        "\"vms\": [\"vm0-0\", \"vm16-0\"]},"
+        "{\"name\": \"a\", \"type\": \"run-on\", \"vms\": [\"vm0-0\"], \"hosts\": [\"hv0\", "
+        "\"hv17\"]},"
+        "{\"name\": \"b\", \"type\": \"run-on\", \"vms\": [\"vm16-0\"], \"hosts\": [\"hv16\", "
+        "\"hv1\"]}";
+    _cleanup_json_ json_t *grouped = simulate_large(40, 1, 8000, rules, CHECK_ALL);
+    _cleanup_json_ json_t *alone =
+        simulate_large(40, 1, 8000, rules, "{\"kind\": \"restart\", \"every_host\": true}");
+    assert_int_equal(json_array_size(json_at(alone, "shortfalls")), 2);
+    assert_true(json_equal(json_at(grouped, "shortfalls"), json_at(alone, "shortfalls")));
+}
+
+#define NINE_VMS                                                                                   \
+    "\"vm1-0\", \"vm2-0\", \"vm3-0\", \"vm4-0\", \"vm5-0\", \"vm6-0\", \"vm7-0\", \"vm8-0\", "     \
+    "\"vm9-0\""
+
+static void a_check_says_how_many_hosts_it_has_left_out(void **state _unused_)
+{
+    _cleanup_json_ json_t *outcome = simulate_large(
+        12, 1, 40000, "", "{\"kind\": \"drain\", \"hosts\": [\"hv0\"], \"vms\": [" NINE_VMS "]}");
+    assert_int_equal(json_integer_value(json_at(outcome, "hosts_unchecked")), 1);
 }
 
 /* ---- random clusters ---- */
@@ -200,6 +263,9 @@ int main(void)
         cmocka_unit_test(the_remedy_fits_the_cause),
         cmocka_unit_test(wakes_and_migrations_count),
         cmocka_unit_test(a_drain_shows_its_shortfalls),
+        cmocka_unit_test(the_emptiest_of_many_hosts_is_checked),
+        cmocka_unit_test(hosts_that_a_rule_links_do_not_fail_together),
+        cmocka_unit_test(a_check_says_how_many_hosts_it_has_left_out),
         cmocka_unit_test(migrations_are_safe_and_make_the_room_that_they_promise),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
