@@ -117,14 +117,15 @@ static json_t *vm_json(const struct api_context *c, const Skein__VmRecord *vm)
     for (size_t i = 0; i < vm->n_holders; i++)
         json_array_append_new(holders, json_string(vm->holders[i]->host));
     bool waits = api_ha_restart_is_blocked(c, vm, &err);
+    bool is_confirmed = !vm->missing && !vm->unverified && vm->destination == NULL;
     return json_pack(
-        "{s:s, s:s, s:s, s:s, s:b, s:o, s:o, s:b, s:I, s:o, s:o, s:o}", "name", vm->name, "uuid",
-        vm->uuid, "host", vm->host, "availability", api_ha_availability(c, vm), "protected",
-        vm->protect, "obstacle", obstacle_json(api_ha_obstacle(c, vm)), "holders", holders,
-        "has_definition", vm->definition != NULL, "memory_mib",
-        (json_int_t)MIN(vm->memory_mib, (uint64_t)INT64_MAX), "down_since",
-        canon_time(vm->down_since_ms), "waiting", waits ? api_text(err.msg) : json_null(),
-        "storage_delays", storage_delays(c, vm));
+        "{s:s, s:s, s:s, s:b, s:s, s:b, s:o, s:o, s:b, s:I, s:o, s:o, s:o}", "name", vm->name,
+        "uuid", vm->uuid, "host", vm->host, "host_confirmed", is_confirmed, "availability",
+        api_ha_availability(c, vm), "protected", vm->protect, "obstacle",
+        obstacle_json(api_ha_obstacle(c, vm)), "holders", holders, "has_definition",
+        vm->definition != NULL, "memory_mib", (json_int_t)MIN(vm->memory_mib, (uint64_t)INT64_MAX),
+        "down_since", canon_time(vm->down_since_ms), "waiting",
+        waits ? api_text(err.msg) : json_null(), "storage_delays", storage_delays(c, vm));
 }
 
 json_t *api_describe_vm_protection(const struct api_context *c, const char *uuid)
@@ -133,15 +134,18 @@ json_t *api_describe_vm_protection(const struct api_context *c, const char *uuid
     return vm != NULL ? vm_json(c, vm) : NULL;
 }
 
-static json_t *vms_json(const struct api_context *c, const char *only)
+static json_t *vms_json(const struct api_context *c, const char *only, const char *uuid)
 {
     const struct ha *ha = state_ha(c->state);
     Skein__VmRecord *const *vms;
     size_t n = only != NULL ? ha_vms_of(ha, only, &vms) : ha_vms(ha, &vms);
     json_t *list = json_array();
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n; i++) {
+        if (uuid != NULL && strcmp(vms[i]->uuid, uuid) != 0)
+            continue;
         if (only == NULL || strcmp(vms[i]->host, only) == 0 || ha_holder(vms[i], only) != NULL)
             json_array_append_new(list, vm_json(c, vms[i]));
+    }
     return list;
 }
 
@@ -206,6 +210,7 @@ int api_show_ha(const struct api_context *c, const struct api_request *r, json_t
 {
     const struct ha *ha = state_ha(c->state);
     _cleanup_(freep) char *only = api_query_text(r->query, "host");
+    _cleanup_(freep) char *uuid = api_query_text(r->query, "uuid");
     Skein__VmRecord *const *vms;
     json_t *list = json_array();
     Skein__HostRecord *const *hosts = NULL;
@@ -224,7 +229,7 @@ int api_show_ha(const struct api_context *c, const struct api_request *r, json_t
                      ha_consent(ha) != NULL, "consent", consent, "voters",
                      (json_int_t)c->step->conf->n_voters, "old_voters", json_array(), "old_hosts",
                      json_array(), "inventory", inventory, "hosts", list, "fencing",
-                     api_fencing_json(c, only), "vms", vms_json(c, only));
+                     api_fencing_json(c, only), "vms", vms_json(c, only, uuid));
     api_add_ha_restart_forecast(c, *ret);
     return 0;
 }

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "agent/core/base/boot_list.h"
 #include "agent/core/execution/boot_starts.h"
 #include "agent/core/execution/late_copies.h"
 #include "agent/core/execution/obsolete.h"
@@ -307,7 +308,11 @@ void start_gate_hv(struct start_gate *g, struct step *s, const struct hv_result 
 
 const char *start_gate_get_boot_denial(const struct start_gate *g)
 {
-    return g->stored == NULL && g->failure.code == ERR_INCOMPATIBLE ? g->failure.msg : NULL;
+    if (g->stored != NULL || g->failure.code != ERR_INCOMPATIBLE)
+        return NULL;
+    /* A VM that is only checked keeps its autostart, and late_copies.h stops an old copy. */
+    _cleanup_(freep) char *guarded = boot_list_select(g->boot_guarded, false);
+    return guarded != NULL ? g->failure.msg : NULL;
 }
 
 bool start_gate_is_stopping_vms(const struct start_gate *g)

@@ -40,8 +40,8 @@ size_t reporter_records(const struct reporter *r, Skein__VmRecord *const **ret);
  * line and possibly repeated; "" if there are none. NULL: not known yet, so keep the stored list.
  * To be freed. */
 char *reporter_gate_list(const struct reporter *r, const char *host);
-/* Lists the UUIDs of the VMs whose start must wait for the voters after a boot, because no lock
- * would stop a second copy. The format is the same. NULL: not known yet. To be freed. */
+/* Returns a list for base/boot_list.h, or NULL if it is not known yet. To be freed. A VM is guarded
+ * if no lock would stop a second writer, and checked if autostart would use its local disks. */
 char *reporter_list_boot_guarded(const struct reporter *r);
 /* The hook is installed and this list is on disk. Only a listed VM is reported as protected. */
 void reporter_gate_stored(struct reporter *r, const char *list);

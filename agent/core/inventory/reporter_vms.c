@@ -1,6 +1,7 @@
 /* reporter_vms.c - compares this host's VMs with their records. */
 #include <stdio.h>
 
+#include "agent/core/base/boot_list.h"
 #include "agent/core/ha/protection.h"
 #include "agent/core/ha/single_copy.h"
 #include "agent/core/ha/whole.h"
@@ -363,6 +364,8 @@ char *reporter_list_boot_guarded(const struct reporter *r)
             return NULL;
         if (vm->is_unlocked == TRI_YES)
             buf_addf(&list, "%s\n", vm->uuid);
+        else if (vm->detail->autostart && vm->detail->local_disk_mib > 0)
+            buf_addf(&list, "%c%s\n", BOOT_LIST_CHECKED, vm->uuid);
     }
     return buf_take(&list);
 }

@@ -6,6 +6,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "agent/core/base/boot_list.h"
 #include "agent/io/base/command_run.h"
 #include "agent/io/host/boot.h"
 #include "agent/io/host/storage/file_records.h"
@@ -142,7 +143,8 @@ static bool has_departures(const char *state_dir)
 bool start_gate_is_needed(const char *state_dir)
 {
     return has_file(state_dir, START_GATE_PROTECTED) || has_file(state_dir, START_GATE_GUARDED) ||
-           has_departures(state_dir) || file_records_has_overlay(NULL);
+           has_file(state_dir, START_GATE_CHECKED) || has_departures(state_dir) ||
+           file_records_has_overlay(NULL);
 }
 
 static void delete_files(const char *state_dir, const char *prefix)
@@ -230,9 +232,19 @@ int start_gate_expect_boot(const char *state_dir, struct err *err)
 static int end_boot(const char *state_dir, struct err *err)
 {
     delete_files(state_dir, START_GATE_DEFERRED);
+    delete_files(state_dir, START_GATE_UNANSWERED);
     if (start_gate_is_booting(state_dir) && keep_boot_guarded(state_dir, err) < 0)
         return -(int)err->code;
     return store_boot(state_dir, err);
+}
+
+static int store_boot_list(const char *state_dir, const char *list, struct err *err)
+{
+    _cleanup_(freep) char *guarded = boot_list_select(list, false);
+    _cleanup_(freep) char *checked = boot_list_select(list, true);
+    if (store_list(state_dir, START_GATE_GUARDED, guarded, err) < 0)
+        return -(int)err->code;
+    return store_list(state_dir, START_GATE_CHECKED, checked, err);
 }
 
 int start_gate_store(const char *state_dir, const char *protected, const char *boot_guarded,
@@ -245,8 +257,7 @@ int start_gate_store(const char *state_dir, const char *protected, const char *b
     if (store_list(state_dir, START_GATE_PROTECTED, protected, err) < 0 ||
         end_boot(state_dir, err) < 0)
         return -(int)err->code;
-    const char *guarded = is_nonempty(boot_guarded) ? boot_guarded : NULL;
-    if (boot_guarded != NULL && store_list(state_dir, START_GATE_GUARDED, guarded, err) < 0)
+    if (boot_guarded != NULL && store_boot_list(state_dir, boot_guarded, err) < 0)
         return -(int)err->code;
     return start_gate_is_needed(state_dir) ? 0 : start_gate_uninstall(err);
 }

@@ -9,10 +9,13 @@
  * agent has reached the voters, and asks the agent for some minutes more, because libvirt-guests
  * starts one VM after another.
  *
+ * A third list has the VMs with local disks and autostart. During a boot, the hook gives the agent
+ * some seconds to find out whether such a VM was restored elsewhere. Without an answer, it starts.
+ *
  * A VM that has left with its disks has a record. A tool on this host may then miss the VM and
  * create it again, so the hook refuses another VM of that name while the cluster has the first. It
- * refuses the same UUID while the inventory has the VM on another host that is reachable or
- * in standby.
+ * refuses the same UUID until the inventory shows that no other host has the VM. An old copy that
+ * the hook has found during a boot gets the same record.
  *
  * While this host has an overlay from a move (agent/io/libvirt/storage/overlay.h), the hook refuses
  * a VM that would use its disk without it. That needs only the file records, and no agent. */
@@ -35,6 +38,10 @@
 #define START_GATE_GUARDED "boot-guarded"
 #define START_GATE_WERE_GUARDED "boot-ended" /* that list, as of the end of the last boot */
 #define START_GATE_UNGUARDED "unguarded"     /* that list, while libvirt cannot run the hook */
+#define START_GATE_CHECKED "boot-checked"
+#define START_GATE_UNANSWERED                                                                      \
+    "unanswered-" /* and the boot in which the hook has waited in vain                             \
+                   */
 #define START_GATE_LIST_MAX (64u << 20)
 /* Prefixes of files in that directory: overrides that are not in the audit log yet, and starts that
  * were refused during the boot. */
@@ -58,6 +65,10 @@
  * or START_GATE_ONLY_RUNNING if a VM that is shut off there does not count. */
 #define START_GATE_ASK_FREE "free"
 #define START_GATE_ONLY_RUNNING "running"
+/* With this WHAT, it asks whether the copy on this host is outdated, and START_GATE_UNKNOWN is a
+ * third answer. */
+#define START_GATE_AT_BOOT "boot"
+#define START_GATE_UNKNOWN "unknown"
 
 /* The hook's entry into the libvirt module. Adds the keys of the disks that the VM will write to.
  * Returns ERR_EXISTS if another VM on this host writes to one of them. */

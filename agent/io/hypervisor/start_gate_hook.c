@@ -11,9 +11,11 @@
 
 #include "agent/io/base/module.h"
 #include "agent/io/base/state_file.h"
+#include "agent/io/host/boot.h"
 #include "agent/io/host/storage/file_records.h"
 #include "agent/io/hypervisor/start_gate.h"
 #include "planner/core/model/manager.h"
+#include "proto/base/clock.h"
 #include "proto/base/fd.h"
 #include "proto/base/hash.h"
 #include "proto/base/shell.h"
@@ -31,6 +33,8 @@
 #define OTHER_TIMEOUT_S 5
 #define DELETION_TRIES 5    /* a second apart; a VM that was just deleted may still be listed */
 #define WRITER_TIMEOUT_S 10 /* longer than the agent waits for another writer to stop */
+#define BOOT_WAIT_MS 10000  /* for the network, the agent and its first contact with the leader */
+#define BOOT_RETRY_US 200000
 
 struct gate_vm {
     const char *state_dir, *name;
@@ -314,14 +318,17 @@ static bool check_namesake_is_gone(const struct gate_vm *vm, const char *uuid)
     return false;
 }
 
-static bool is_agent_listening(const char *state_dir)
+static void refuse_old_copy(const struct gate_vm *vm, const char *where)
 {
-    _cleanup_(closep) int fd = connect_to_agent(state_dir, OTHER_TIMEOUT_S);
-    return fd >= 0;
+    fprintf(stderr,
+            "Skein's start gate refuses VM %s: it has left this host with its disks, and %s. "
+            "This copy is outdated, or a tool has created the VM again. If you want this copy "
+            "instead, shut down and undefine the other one, or make sure that it is off and run as "
+            "root: %s\n",
+            vm->name, where, SHELL("skein-agent --override-start-gate %s", vm->uuid));
 }
 
-/* Returns false if another host may have this departed VM. If the agent gets no answer, the VM
- * starts, because a restore after a failure must not depend on a quorum. */
+/* Returns false if another host may have this departed VM. */
 static bool check_not_elsewhere(const struct gate_vm *vm, bool is_returning)
 {
     char answer[ERR_MSG_MAX];
@@ -332,14 +339,45 @@ static bool check_not_elsewhere(const struct gate_vm *vm, bool is_returning)
     if (answered && strcmp(answer, START_GATE_YES) == 0)
         return true;
     /* A VM that has returned must start with this host, which can precede the agent. */
-    if (!answered && (is_returning || is_agent_listening(vm->state_dir)))
+    if (!answered && is_returning)
         return true;
-    fprintf(stderr,
-            "Skein's start gate refuses VM %s: it has moved from this host with its disks, and %s. "
-            "A tool may have created the VM again. If you want this copy instead, shut down and "
-            "undefine the other one, or run as root: %s\n",
-            vm->name, answered ? answer : "skein-agent is not running on this host",
-            SHELL("skein-agent --override-start-gate %s", vm->uuid));
+    refuse_old_copy(vm, answered ? answer
+                                 : "skein-agent is not running on this host, or gets no answer");
+    return false;
+}
+
+/* Returns false if no answer comes in time. Only the first such VM of a boot waits for it. */
+static bool ask_during_boot(const struct gate_vm *vm, char *ret, size_t size)
+{
+    _cleanup_(freep) char *boot = xasprintf("%llu", (unsigned long long)boot_identity());
+    _cleanup_(freep) char *marker = start_gate_path(vm->state_dir, START_GATE_UNANSWERED, boot);
+    _cleanup_(freep) char *line =
+        xasprintf(START_GATE_ASK_FREE " " START_GATE_AT_BOOT " %s\n", vm->uuid);
+    msec deadline = clock_mono() + (file_exists(marker) ? 0 : BOOT_WAIT_MS);
+    while (!ask_agent(vm->state_dir, line, 1, ret, size) || strcmp(ret, START_GATE_UNKNOWN) == 0) {
+        if (clock_mono() >= deadline) {
+            file_write(marker, "", 0, FILE_KEY_MODE, FILE_ANY_GROUP, NULL);
+            return false;
+        }
+        usleep(BOOT_RETRY_US);
+    }
+    return true;
+}
+
+/* Returns false if the VM was restored on another host while this one was down. Without an answer,
+ * the VM starts, because its local disks must not depend on a quorum or on the agent. */
+static bool check_not_restored(const struct gate_vm *vm)
+{
+    char answer[ERR_MSG_MAX];
+    struct err err;
+    if (!start_gate_is_booting(vm->state_dir) || !is_in_file(vm, START_GATE_CHECKED))
+        return true;
+    if (!ask_during_boot(vm, answer, sizeof answer) || strcmp(answer, START_GATE_YES) == 0)
+        return true;
+    /* The record also holds at a later boot without a network. */
+    if (start_gate_record_departure(vm->state_dir, vm->name, vm->uuid, &err) < 0)
+        syslog(LOG_WARNING, "cannot record that VM %s has left: %s", vm->name, err.msg);
+    refuse_old_copy(vm, answer);
     return false;
 }
 
@@ -399,6 +437,8 @@ static int prepare(struct gate_vm *vm)
     forget_departed_namesake(vm, incoming);
     if (is_overridden)
         return 0;
+    if (!incoming && !check_not_restored(vm))
+        return 1;
     if (!incoming && start_gate_is_booting(vm->state_dir) && is_in_file(vm, START_GATE_GUARDED))
         return refuse(vm, incoming, NULL,
                       "this host has just booted, and no lock on the VM's shared disks would stop "

@@ -3,7 +3,7 @@
 # definitions. When the host returns, it gets its VMs back, but keeps no second copy of a VM that was taken over.
 #
 # needs: lab
-# duration: 80
+# duration: 100
 # covers: agent/core/ha/ agent/core/inventory/ agent/core/restart/ agent/core/fleet/remembered agent/core/leader/inventory
 # covers: agent/core/execution/boot_starts agent/io/hypervisor/start_gate agent/core/needs/starts
 # covers: agent/core/execution/late_copies
@@ -35,6 +35,16 @@ done
 # This one has no shared disk, so nothing delays its autostart.
 lab guest add wiki --host "$dead" --memory 32 --disk none
 virsh_on "$dead" autostart wiki
+
+# These two have local disks. The first is restored elsewhere.
+for vm in files notes; do
+    lab exec "$dead" truncate -s 2M "/var/lib/libvirt/images/$vm.raw"
+    virsh_on "$dead" define /dev/stdin <<<"<domain type='qemu'><name>$vm</name><memory unit='MiB'>32</memory><os><type>hvm</type></os>
+        <devices><disk type='file'><source file='/var/lib/libvirt/images/$vm.raw'/><target dev='vda' bus='virtio'/></disk></devices></domain>"
+    virsh_on "$dead" autostart "$vm"
+done
+check "the gate knows the VMs with local disks" wait_until 20 lab exec "$dead" awk 'END { exit NR != 2 }' /var/lib/skein/start-gate/boot-checked
+wait_until 10 availability_is files stopped
 
 # No lock guards the disks of these two.
 for vm in shop auto1; do
@@ -84,7 +94,8 @@ refuses_confirmation() {
 }
 check "a confirmation is refused while high availability is disabled" refuses_confirmation
 
-for vm in shop wiki; do
+lab exec "$alive" truncate -s 2M /var/lib/libvirt/images/files.raw
+for vm in files shop wiki; do
     skein_on "$alive" ha definition "$vm" >"$WORK/$vm.xml"
     virsh_on "$alive" define "$WORK/$vm.xml"
     virsh_on "$alive" start "$vm"
@@ -103,6 +114,10 @@ gets_vms_back() {
 check "the interrupted VMs run again, although they have no autostart" gets_vms_back
 check "autostart starts a VM that runs nowhere else" wait_until 10 booted 2 auto1
 check "but not the VM that was taken over" booted 2 shop
+check "a VM with local disks starts with its host" prints running virsh_on "$dead" domstate notes
+check "unless it was restored elsewhere" lab exec "$dead" grep "start gate refuses VM files: .* is now on $alive" /var/log/libvirt/libvirtd.log
+check "which the host remembers" is_refused_with "is now on $alive" virsh_on "$dead" start files
+virsh_on "$alive" destroy files
 check "nor does a later start by libvirt-guests" prints "may be running on $alive" fails virsh_on "$dead" start shop
 
 stops_old_copy() {
@@ -152,4 +167,17 @@ forgets_undefined() {
     wait_until 5 fails skein_on "$alive" ha status old1
 }
 check "an undefined VM leaves the inventory" forgets_undefined
+
+boots_alone() {
+    local host
+    lab kill "$dead" power
+    for host in hv1 hv2 hv3; do
+        [ "$host" = "$dead" ] || lab agent stop "$host"
+    done
+    lab start "$dead" power
+    wait_until 90 prints running virsh_on "$dead" domstate notes
+    prints "shut off" virsh_on "$dead" domstate files
+}
+check "without a quorum, a boot starts the VM with local disks, but no known old copy" boots_alone
+check "nor does a user" is_refused_with "has left this host" virsh_on "$dead" start files
 check "no sanitizer has reported anything" sanitizer_is_silent

@@ -53,8 +53,12 @@ check "it starts" virsh_on hv1 start --paused mail
 
 check "another VM moves" moves_away db
 check "and one that will be restored" moves_away wiki
+twin wiki >"$WORK/wiki.xml"
+restore() { virsh_on hv1 create --paused /dev/stdin <"$WORK/$1.xml"; }
+lab link hv2 down
+check "the same UUID is refused while the other host is unreachable" wait_until 40 is_refused_with "hv2, which is unreachable" restore wiki
+lab link hv2 up
 lab agent stop hv1
-restore() { twin "$1" | virsh_on hv1 create --paused /dev/stdin; }
 check "without an agent, the same UUID is refused" is_refused_with "skein-agent is not running" restore wiki
 lab exec hv1 skein-agent --override-start-gate wiki >/dev/null
 check "until root overrides the gate for the restore" restore wiki

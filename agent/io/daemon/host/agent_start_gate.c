@@ -13,6 +13,14 @@
 #include "proto/json_read.h"
 
 #define BACKLOG 128
+#define NO_LEADER "the leader is not available to say where it is"
+
+/* What this host's own records say about the VM of START_GATE_ASK_FREE. */
+enum purpose {
+    FOR_DEPARTED, /* it has left, so it starts only if the inventory allows that */
+    FOR_RETURN,   /* it has left and come back, so only a running copy stops it */
+    FOR_BOOT,     /* it was here before the boot, and may have been restored elsewhere */
+};
 
 struct gate_caller {
     uv_pipe_t pipe;
@@ -23,7 +31,7 @@ struct gate_caller {
     size_t len;
     char departed[UUID_SIZE]; /* the VM of START_GATE_ASK_GONE or START_GATE_ASK_FREE, or "" */
     const char *name;         /* of START_GATE_ASK_GONE: that VM's name, in `line` */
-    bool only_running;        /* of START_GATE_ASK_FREE */
+    enum purpose purpose;     /* of START_GATE_ASK_FREE */
 };
 
 struct gate_socket {
@@ -73,6 +81,7 @@ static void line_received(struct gate_caller *c)
     struct gate_socket *g = c->socket;
     Skein__ApiCall call = SKEIN__API_CALL__INIT;
     char kind[16], listed[16], uuid[UUID_SIZE];
+    _cleanup_(freep) char *query = NULL;
     int keys_at = 0;
     if (sscanf(c->line, "%15s %15s %36s%n", kind, listed, uuid, &keys_at) != 3 ||
         !uuid_is_valid(uuid)) {
@@ -89,10 +98,14 @@ static void line_received(struct gate_caller *c)
         call.path = (char *)"/v1/vms";
         call.query = (char *)"fields=uuid,name,host";
     } else if (strcmp(kind, START_GATE_ASK_FREE) == 0) {
-        c->only_running = strcmp(listed, START_GATE_ONLY_RUNNING) == 0;
+        if (strcmp(listed, START_GATE_ONLY_RUNNING) == 0)
+            c->purpose = FOR_RETURN;
+        else if (strcmp(listed, START_GATE_AT_BOOT) == 0)
+            c->purpose = FOR_BOOT;
         memcpy(c->departed, uuid, sizeof c->departed);
         call.method = (char *)"GET";
         call.path = (char *)"/v1/ha";
+        call.query = query = xasprintf("uuid=%s", uuid);
     } else {
         call.method = kind;
         call.query = listed;
@@ -178,39 +191,55 @@ static char *describe_departed_vm(const struct gate_caller *c, const json_t *ans
         return xasprintf("is now on %s", text_of(vm, "host"));
     }
     if (!json_is_false(json_object_get(answer, "partial")))
-        return xstrdup("the leader is not available to say where it is");
+        return xstrdup(NO_LEADER);
     if (json_array_size(json_object_get(answer, "unlisted_hosts")) > 0)
         return xstrdup("may be on a host that does not report its VMs");
     return NULL;
 }
 
-static bool may_have_failed(const json_t *inventory, const char *name)
+/* Returns NULL if the answer to GET /v1/ha lets a VM start whose record is on another host. Unlike
+ * the list of VMs, the inventory does not follow a second definition. */
+static char *describe_other_copy(const struct gate_caller *c, const json_t *inventory,
+                                 const json_t *vm)
 {
-    JSON_EACH (host, json_object_get(inventory, "hosts"))
-        if (json_path_equals(host, "host", name))
-            return !json_path_is_true(host, "reachable") && !json_path_is_true(host, "in_standby");
-    return true;
-}
-
-/* Returns NULL unless the answer to GET /v1/ha shows the VM on another host. A VM that is down or
- * whose host has failed may need a restore. Unlike the list of VMs, the inventory does not
- * follow a second definition. */
-static char *describe_other_copy(const struct gate_caller *c, const json_t *inventory)
-{
-    JSON_EACH (vm, json_object_get(inventory, "vms")) {
-        if (!json_path_equals(vm, "uuid", c->departed))
-            continue;
-        const char *host = text_of(vm, "host");
-        if (strcmp(host, c->socket->agent->config->host) == 0 || may_have_failed(inventory, host))
+    const char *name = text_of(vm, "host");
+    const json_t *host = json_find_object_by_string(json_at(inventory, "hosts"), "host", name);
+    bool is_silent =
+        !json_path_is_true(host, "reachable") && !json_path_is_true(host, "in_standby");
+    bool is_down = json_path_equals(vm, "availability", "down");
+    switch (c->purpose) {
+    case FOR_BOOT:
+        /* Otherwise this host may have the only copy. */
+        if (!json_path_is_true(vm, "host_confirmed"))
             return NULL;
-        if (json_path_equals(vm, "availability", "down") ||
+        break;
+    case FOR_RETURN:
+        if (is_silent || is_down || json_path_equals(vm, "availability", "stopped") ||
             json_path_equals(vm, "availability", "unknown"))
             return NULL;
-        if (c->only_running && json_path_equals(vm, "availability", "stopped"))
+        break;
+    case FOR_DEPARTED:
+        /* A VM needs a restore if its host is proven to be off, or has lost it. */
+        if (is_silent && json_path_is_true(host, "proven"))
             return NULL;
-        return xasprintf("is now on %s", host);
+        if (!is_silent && is_down && !json_path_is_true(vm, "host_confirmed"))
+            return NULL;
+        break;
     }
-    return NULL;
+    return xasprintf("is now on %s%s", name, is_silent ? ", which is unreachable" : "");
+}
+
+static char *judge_inventory(const struct gate_caller *c, const json_t *inventory)
+{
+    const json_t *vms = json_at(inventory, "vms");
+    if (!json_is_array(vms) && c->purpose == FOR_BOOT)
+        return xstrdup(START_GATE_UNKNOWN);
+    if (!json_is_array(vms) && c->purpose == FOR_DEPARTED)
+        return xstrdup(NO_LEADER);
+    const json_t *vm = json_find_object_by_string(vms, "uuid", c->departed);
+    if (vm == NULL || json_path_equals(vm, "host", c->socket->agent->config->host))
+        return NULL;
+    return describe_other_copy(c, inventory, vm);
 }
 
 static char *find_refusal(const struct gate_caller *c, const json_t *answer)
@@ -218,7 +247,7 @@ static char *find_refusal(const struct gate_caller *c, const json_t *answer)
     if (c->name != NULL)
         return describe_departed_vm(c, answer);
     if (c->departed[0] != '\0')
-        return describe_other_copy(c, answer);
+        return judge_inventory(c, answer);
     return copy_or_null(text_at(answer, "refusal"));
 }
 
