@@ -9,6 +9,7 @@ static const struct binding grant_binding[] = {
     {BIND(grant, type), .n_values = PLAN_PREPARE_COPY + 1},
     {BIND(grant, is_source)},
     {BIND(grant, defines)},
+    {BIND(grant, is_return)},
     {BIND(grant, permit)},
     {BIND(grant, use)},
     {BIND(grant, granted_at)},

@@ -14,6 +14,7 @@ struct grant {
     enum plan_action_type type;
     bool is_source;
     bool defines;               /* the start action defined the VM on this host */
+    bool is_return;             /* the migration returns a silent guest */
     char permit[HASH_HEX_SIZE]; /* a digest of the plan, the action and the permit's ID */
     char use[LEDGER_NAME_SIZE]; /* the action's ledger entry; "" if none is needed */
     msec granted_at;            /* wall; 0 in a grant of version 0.4.0 */

@@ -5,6 +5,7 @@
 #include "agent/core/ha/signed.h"
 #include "agent/core/orders/admin.h"
 #include "agent/core/permits/verify.h"
+#include "agent/core/plan/guest_return.h"
 #include "agent/hostd/guard_priv.h"
 #include "planner/core/model/shipped.h"
 #include "proto/base/clock.h"
@@ -98,6 +99,24 @@ static int check_stopped(const struct check *c, const struct plan_move *move, st
                    move->vm);
 }
 
+/* No signature approves the return of a silent guest, so it may only undo the VM's last action on
+ * this host, or repeat a failed attempt. A return cannot be undone in this way. */
+static int check_return(const struct check *c, const struct plan_move *move, struct err *err)
+{
+    struct grant last;
+    bool leaves = strcmp(move->from, c->guard->conf.host) == 0;
+    if (ledger_read_last_authorized_vm_action(c->guard->ledger, move->uuid, &last) &&
+        last.type == PLAN_MIGRATE && text_is(last.move.to, leaves ? move->to : move->from)) {
+        bool has_same_direction = last.is_source == leaves;
+        if (has_same_direction == last.is_return)
+            return 0;
+    }
+    return err_set(err, ERR_DENIED,
+                   "the last approved action of VM %s was no migration from %s to %s, so its "
+                   "return needs an approval; use skein migrate",
+                   move->vm, move->to, move->from);
+}
+
 /* Restricts a plan that no user has approved individually, as the agent could have forged it. */
 static int check_standing(const struct check *c, const struct plan_body *body,
                           const struct plan_move *move, const struct gate_verdict *verdict,
@@ -107,6 +126,8 @@ static int check_standing(const struct check *c, const struct plan_body *body,
         return guard_verify_ha_enable_command(c, NULL, err);
     if (work_kind_of(body) == WORK_START)
         return check_stopped(c, move, err);
+    if (plan_is_plain_guest_return(body) && verdict->approvers[0] == '\0')
+        return check_return(c, move, err);
     if (verdict->order[0] != '\0' && plan_move_stops(move) && !is_drain(body) &&
         !plan_move_is_policy_power(body, move))
         return err_set(err, ERR_DENIED, "standing order %s does not approve stopping VM %s",
@@ -134,6 +155,7 @@ static int verify_signatures(struct check *c, const Skein__VmDetail *vm, struct 
         return -(int)err->code;
     *grant = (struct grant){.type = move->type,
                             .is_source = strcmp(a->permit->source, conf->host) == 0,
+                            .is_return = plan_is_guest_return(body),
                             .granted_at = c->wall,
                             .move.how = move->how};
     if (strcmp(move->uuid, c->asked->move.uuid) != 0 ||

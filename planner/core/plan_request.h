@@ -30,7 +30,7 @@
       "definitions restored",                                                                      \
       "hosts")                                                                                     \
     /* Migrations to named hosts: a user's request, a restore or a rollback. */                    \
-    X(MOVES, "moves", "moves parameters copy_storage class reason", "moves")                       \
+    X(MOVES, "moves", "moves parameters copy_storage class reason restored", "moves")              \
     /* A wake test of one host. */                                                                 \
     X(DRILL, "drill", "hosts class reason", "hosts")                                               \
     /* The leader's own wake-up of these hosts, or of those that the saturated hosts need. */      \

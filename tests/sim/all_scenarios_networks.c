@@ -21,10 +21,10 @@ static void connect_guests_with_local_disks(struct sim *s)
     s->all->vms[0].kind = KIND_LOCAL_DISK;
 }
 
-static const struct plan *find_waiting_return(const struct sim *s)
+static const struct plan *find_return(const struct sim *s)
 {
     FOR_EACH_PLAN (p, s->witness)
-        if (plan_is_guest_return(p->body) && plan_state_waits(p->state))
+        if (plan_is_guest_return(p->body))
             return p;
     return NULL;
 }
@@ -59,9 +59,8 @@ static void cut_guest_off(struct sim *s)
 {
     EXPECT(s, try_migration(s, 0, false));
     EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV2);
-    wait_without_approvals(s, MINUTE);
-    const struct plan *p = find_waiting_return(s);
-    EXPECT(s, p != NULL && remedy_has(s, p->body->id) && ha_running_on(s, 0) == HV2);
+    EXPECT_WITHIN(s, MINUTE, has_finding(s, "SKEIN_GUEST_SILENT"));
+    EXPECT(s, find_return(s) == NULL);
 }
 
 static void silent_guest_returns(struct sim *s)
@@ -69,7 +68,8 @@ static void silent_guest_returns(struct sim *s)
     EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s}}", "type", "config-set", "values",
                                     "storage.local", "drain")));
     cut_guest_off(s);
-    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4);
+    wait_without_approvals(s, 2 * MINUTE);
+    EXPECT(s, ha_running_on(s, 0) == HV4 && find_return(s)->n_votes == 0);
     run_for(s, 2 * MINUTE);
     EXPECT(s, ha_running_on(s, 0) == HV4 && remedy_has(s, "--accept-loss networks"));
     EXPECT(s, !try_migration(s, 1, false));
@@ -84,7 +84,7 @@ static void silent_guest_answers_again(struct sim *s)
     cut_guest_off(s);
     s->all->hosts[HV2].lacks_vlan = false;
     wait_without_approvals(s, 2 * MINUTE);
-    EXPECT(s, find_waiting_return(s) == NULL && !has_finding(s, "SKEIN_GUEST_SILENT"));
+    EXPECT(s, find_return(s) == NULL && !has_finding(s, "SKEIN_GUEST_SILENT"));
 }
 
 static void silent_guest_is_rolled_back(struct sim *s)
@@ -103,12 +103,33 @@ static void silent_guest_is_rolled_back(struct sim *s)
     EXPECT_WITHIN(s, 2 * MINUTE, !has_finding(s, "SKEIN_GUEST_SILENT"));
 }
 
+static bool drain_waits_for_guest(struct sim *s)
+{
+    _cleanup_json_ json_t *drains = all_get(s, "/v1/maintenance");
+    return json_path_equals(json_array_get(json_at(drains, "hosts"), 0), "progress.code",
+                            "guest-silent");
+}
+
+/* The drain then takes the guest to a host whose port works. */
+static void silent_guest_returns_to_drained_host(struct sim *s)
+{
+    cut_guest_off(s);
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s]}", "type", "drain", "hosts", "hv4")));
+    EXPECT_WITHIN(s, MINUTE, drain_waits_for_guest(s));
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4);
+    EXPECT(s, find_return(s)->n_votes == 0);
+    EXPECT_WITHIN(s, 10 * MINUTE, ha_running_on(s, 0) == HV1 || ha_running_on(s, 0) == HV3);
+    s->all->hosts[HV2].lacks_vlan = false;
+    EXPECT(s, try_migration(s, 0, true));
+    EXPECT_WITHIN(s, 2 * MINUTE, !has_finding(s, "SKEIN_GUEST_SILENT"));
+}
+
 static void silent_guest_is_to_stay(struct sim *s)
 {
     cut_guest_off(s);
-    send_about_newest_plan(s, "anna", "reject");
+    EXPECT(s, all_send(s, json_pack("{s:s, s:[s]}", "type", "cordon", "hosts", "hv4")));
     run_for(s, 3 * MINUTE);
-    EXPECT(s, ha_running_on(s, 0) == HV2);
+    EXPECT(s, ha_running_on(s, 0) == HV2 && remedy_has(s, "skein restore hv4"));
     s->all->hosts[HV2].lacks_vlan = false;
 }
 
@@ -120,6 +141,8 @@ const struct all_scenario all_network_scenarios[] = {
      .arrange = connect_guests},
     {"silent-guest-is-rolled-back", 4, "", "44", .play = silent_guest_is_rolled_back,
      .arrange = connect_guests},
+    {"silent-guest-returns-to-drained-host", 4, "", "41",
+     .play = silent_guest_returns_to_drained_host, .arrange = connect_guests},
     {"silent-guest-is-to-stay", 4, "", "44", .play = silent_guest_is_to_stay,
      .arrange = connect_guests},
     {0},

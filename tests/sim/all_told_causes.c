@@ -338,6 +338,17 @@ static bool is_host_unwell(const struct sim *s, const struct told_work *work _un
     return host >= 0 && !all_is_well(s, host);
 }
 
+static bool has_guest_without_vlan(const struct sim *s, const struct told_work *work _unused_,
+                                   const struct progress *progress _unused_)
+{
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        int host = ha_running_on(s, vm);
+        if (host >= 0 && s->all->vms[vm].has_address && s->all->hosts[host].lacks_vlan)
+            return true;
+    }
+    return false;
+}
+
 bool all_may_be_held(const struct sim *s, int vm)
 {
     /* docs/concepts/policies.md: a VM that a user has migrated stays for an hour. */
@@ -510,6 +521,7 @@ static cause_check *const checks[PROGRESS_CODE_COUNT] = {
     [PROGRESS_BOOTING] = is_host_unwell,
     [PROGRESS_UNCONFIRMED] = is_report_awaited,
     [PROGRESS_VOTER_WAKING] = is_host_unwell,
+    [PROGRESS_GUEST_SILENT] = has_guest_without_vlan,
     [PROGRESS_UNMOVABLE] = can_no_vm_move,
     [PROGRESS_BACK_OFF] = has_vm_in_backoff,
     [PROGRESS_START_FAILED] = is_stopped_vm_down,

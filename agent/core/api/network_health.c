@@ -125,7 +125,8 @@ static void check_silent_guests(const struct api_context *c, const struct view_h
         if (p != NULL)
             set_last_remedy(health, json_sprintf("to return the guest to %s, run: %s", source->name,
                                                  SHELL("skein plan approve %s", p->body->id)));
-        else if (admin_drains(state_admin(c->state), source->name))
+        else if (admin_host_state(state_admin(c->state), source->name) !=
+                 SKEIN__HOST_STATE__HOST_UP)
             set_last_remedy(health,
                             json_sprintf("check the VLANs and the switch port of %s, or to return "
                                          "the guest, run: %s",

@@ -6,6 +6,7 @@
 #include "agent/core/fleet/view_thermal.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/model/fleet_check.h"
+#include "agent/core/plan/guest_return.h"
 #include "agent/core/planning/sleeping_reserve.h"
 
 #define ANSWER_FRESH_MS 2000 /* less than one observation period of a host */
@@ -325,6 +326,17 @@ bool verdicts_avoid_hot_air(const struct plan_body *body)
     return work_of(body)->approval == APPROVAL_USER && work_kind_of(body) != WORK_EMERGENCY;
 }
 
+/* A drained host takes its silent guest back, unless it is shutting down, which it checks itself.
+ */
+static void open_host_for_guest_return(const struct plan_body *body, struct fleet_model *fleet)
+{
+    for (size_t i = 0; plan_is_guest_return(body) && i < body->n_moves; i++) {
+        struct model_host *host = fleet_find_host(fleet, body->moves[i].to);
+        if (host != NULL && host->state == HOST_DRAINING)
+            host->state = HOST_UP;
+    }
+}
+
 /* A VM that is being restarted counts for the rules before its new host has listed it. */
 static void assume_restarts(const struct state *state, struct fleet_model *fleet)
 {
@@ -355,6 +367,7 @@ static struct recheck_action *recheck(const struct driver *driver, const struct 
     _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_build(view, state, s, 0);
     planning_drop_back_off(fleet->terms);
     assume_restarts(state, fleet);
+    open_host_for_guest_return(p->body, fleet);
     sleeping_reserve_mark_fleet(s, view, state, fleet);
     reservations_put(driver->planning->reservations, view, s->now.mono, fleet->terms);
     for (size_t i = 0; i < p->body->n_moves; i++)

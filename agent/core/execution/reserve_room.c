@@ -74,14 +74,21 @@ static int64_t free_pages(const struct room *room, uint32_t page_kib)
     return 0;
 }
 
-static int check_host(const struct room *room, struct err *err)
+static bool accepts(const Skein__HostSummary *s, const struct hold *h)
+{
+    if (s->state == SKEIN__HOST_STATE__HOST_DRAINING)
+        return h->is_guest_return && !s->shuts_down;
+    return s->state == SKEIN__HOST_STATE__HOST_UP;
+}
+
+static int check_host(const struct room *room, const struct hold *self, struct err *err)
 {
     const Skein__HostSummary *s = room->summary;
     if (s == NULL)
         return err_set(err, ERR_UNAVAILABLE, "the state of this host has not been read yet");
     if (reports_get_hypervisor_state(s) == TRI_NO)
         return err_set(err, ERR_UNAVAILABLE, "the hypervisor is not responding");
-    if (s->has_state && s->state != SKEIN__HOST_STATE__HOST_UP)
+    if (s->has_state && !accepts(s, self))
         return err_set(err, ERR_UNAVAILABLE, "this host accepts no VMs in its current state");
     if (!s->has_cores || s->cores == 0 || !s->has_memory_total_mib)
         return err_set(err, ERR_CAPACITY, "this host's CPU core count or memory size is not known");
@@ -183,7 +190,7 @@ int reserve_check_room(const struct reserve *r, const struct room *room, const s
 {
     uint32_t page_kib = self->vm->has_hugepages_kib ? self->vm->hugepages_kib : 0;
     struct need need = need_of_hold(self, page_kib), taken;
-    if (check_host(room, err) < 0)
+    if (check_host(room, self, err) < 0)
         return -(int)err->code;
     const Skein__VmDetail *here = reserve_find_vm(room->vms, room->n_vms, self->record->uuid);
     if (here != NULL && reserve_takes_room(here))

@@ -42,6 +42,45 @@ bool silent_moves_needs_return(const struct state *state, const char *uuid)
     return false;
 }
 
+/* A drain only needs the guest to run elsewhere, whereas a cordon forbids every arrival. */
+bool silent_moves_host_takes_guests_back(const struct state *state, const struct view_host *source)
+{
+    Skein__HostState ordered = admin_host_state(state_admin(state), source->name);
+    if (ordered != SKEIN__HOST_STATE__HOST_DRAINING)
+        return ordered == SKEIN__HOST_STATE__HOST_UP;
+    if (state_cluster_version(state) < CLUSTER_VERSION_0_8)
+        return false;
+    return source->summary != NULL && !source->summary->shuts_down;
+}
+
+static bool has_open_return(const struct state *state, const char *uuid)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        if (!plan_state_ended(p->state) && plan_is_guest_return(p->body) &&
+            FIND_BY_TEXT(p->body->moves, p->body->n_moves, uuid, uuid) != NULL)
+            return true;
+    return false;
+}
+
+const Skein__VmDetail *silent_moves_find_due_guest(const struct view *view,
+                                                   const struct state *state, const char *host,
+                                                   msec wall)
+{
+    const struct view_host *source = view_find(view, host);
+    if (source == NULL || source->capability == NULL ||
+        !silent_moves_host_takes_guests_back(state, source))
+        return NULL;
+    for (size_t i = 0; i < source->capability->n_silent_guests; i++) {
+        const Skein__SilentGuest *guest = source->capability->silent_guests[i];
+        const Skein__VmDetail *vm = connectivity_silent_vm(view, guest, wall);
+        if (vm == NULL)
+            continue;
+        if (silent_moves_needs_return(state, guest->uuid) || has_open_return(state, guest->uuid))
+            return vm;
+    }
+    return NULL;
+}
+
 const struct plan *silent_moves_find_waiting_return(const struct state *state, const char *uuid)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, state)

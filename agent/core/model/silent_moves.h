@@ -10,6 +10,13 @@
  */
 bool silent_moves_needs_return(const struct state *state, const char *uuid);
 
+bool silent_moves_host_takes_guests_back(const struct state *state, const struct view_host *source);
+
+/* Returns a silent guest that the leader is about to return to the host, or NULL. */
+const Skein__VmDetail *silent_moves_find_due_guest(const struct view *view,
+                                                   const struct state *state, const char *host,
+                                                   msec wall);
+
 /* Returns the return plan of the VM that waits for approval, or NULL. */
 const struct plan *silent_moves_find_waiting_return(const struct state *state, const char *uuid);
 

@@ -1,5 +1,5 @@
 /* silent_guests.h - states the need to return each guest that has stopped answering after its
- * migration. Pure. The plan waits for approval, because no signature covers that migration. */
+ * migration. Pure. See plan/guest_return.h for the approval. */
 #ifndef SKEIN_AGENT_CORE_NEEDS_SILENT_GUESTS_H
 #define SKEIN_AGENT_CORE_NEEDS_SILENT_GUESTS_H
 

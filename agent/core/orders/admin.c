@@ -1,4 +1,5 @@
 #include "agent/core/orders/admin_priv.h"
+#include "agent/core/plan/guest_return.h"
 
 #include "agent/core/orders/freeze.h"
 #include "planner/core/model/drain_fallback.h"
@@ -225,6 +226,9 @@ int admin_check_move(const struct admin *a, const struct plan_body *body, const 
             err, ERR_CANCELLED,
             "VM %s must migrate over TLS, unless an admin grants an exception (skein vm except)",
             m->vm);
+    /* A silent guest returns to its drained host, and the drain then finds it another one. */
+    if (to != NULL && to->state == DRAINING && plan_is_guest_return(body))
+        return check_hold(a, body, m, made_at, wall, err);
     if (to != NULL && to->state != UP && (m->type == PLAN_MIGRATE || m->type == PLAN_START))
         return err_set(err, ERR_CANCELLED, "%s accepts no VMs: it was set to %s by %s", m->to,
                        admin_state_name(to->state), to->vote->person);

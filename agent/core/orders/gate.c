@@ -6,6 +6,7 @@
 #include "agent/core/orders/site_drain.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/orders/tags.h"
+#include "agent/core/plan/guest_return.h"
 #include "proto/canon.h"
 
 #define MINUTE_MS 60000
@@ -448,7 +449,7 @@ static int judge_rules(const struct gate_rules *rules, const struct gate_facts *
     struct err later;
     /* The consent to high availability approves a recovery plan. Voters and hosts check it. For a
      * wake plan, the voters check that its hosts are in an approved standby. */
-    int rc = plan_class_is_preapproved(body->class) ? 0 : judge_rule(&everyones, body, b, ret, err);
+    int rc = plan_is_preapproved(body) ? 0 : judge_rule(&everyones, body, b, ret, err);
     for (size_t i = 0; rules != NULL && i < rules->n; i++)
         if (gate_rule_concerns(&rules->rules[i], body, facts) &&
             judge_rule(&rules->rules[i], body, b, ret, rc < 0 ? &later : err) < 0)
@@ -516,8 +517,8 @@ int gate_judge(const struct gate_rules *rules, const struct gate_facts *facts,
                const struct plan_body *body, const struct gate_vote *votes, size_t n, msec wall,
                struct gate_verdict *ret, struct err *err)
 {
-    *ret = (struct gate_verdict){.needed = plan_class_is_preapproved(body->class) ? 0 : 1,
-                                 .open_until = INT64_MAX};
+    *ret =
+        (struct gate_verdict){.needed = plan_is_preapproved(body) ? 0 : 1, .open_until = INT64_MAX};
     const struct gate_vote *no = NULL, *left_out = NULL;
     struct ballots ballots = {.n = 0};
     bool user = plan_class_is_asked_for(body->class), alone = gate_one_person(rules, facts);

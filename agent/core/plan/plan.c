@@ -1,5 +1,6 @@
 #include "agent/core/plan/plan.h"
 
+#include "agent/core/plan/guest_return.h"
 #include "proto/codec.h"
 
 #define BIT(x) (1u << (x))
@@ -278,7 +279,7 @@ static int check_item(const struct plan *p, const struct plan_item *i, unsigned 
 
 static bool has_approval(const struct plan *p)
 {
-    if (plan_class_is_preapproved(p->body->class))
+    if (plan_is_preapproved(p->body))
         return true;
     for (size_t i = 0; i < p->n_votes; i++)
         if (strcmp(p->votes[i]->verdict, "approve") == 0 ||

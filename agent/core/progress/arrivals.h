@@ -1,7 +1,8 @@
 /* arrivals.h - the VMs that are on their way to a host. Pure.
  *
  * A host with an arrival is not empty, although it reports no running VM. The voters refuse a
- * permit towards a closed host, so Skein adds no arrival after a cordon or a drain is committed. */
+ * permit towards a closed host, so Skein adds no arrival after a cordon or a drain is committed.
+ * The exception is a silent guest's return, for which a drain waits (model/silent_moves.h). */
 #ifndef SKEIN_AGENT_CORE_PROGRESS_ARRIVALS_H
 #define SKEIN_AGENT_CORE_PROGRESS_ARRIVALS_H
 

@@ -52,6 +52,8 @@
     X(BACKUP, "backup", WAITING, "A VM is being backed up.", "wait until the backup has finished") \
     X(BACK_OFF, "back-off", WAITING, "A VM's migration has failed, and is tried again later.", \
       "for the cause of the failure, run: skein report") \
+    X(GUEST_SILENT, "guest-silent", WAITING, "A guest has stopped answering since it left the host, and is about to return.", \
+      "keep HOST on; if this lasts, repair the network of the guest's new host; see: skein status") \
     X(VOTER_WAKING, "voter-waking", WAITING, "A voter must wake from standby before another voter may go down.", \
       "keep the drained host on until HOST is up") \
     X(HANDOVER, "handover", WAITING, "Another host is taking over as a voter.", \

@@ -4,6 +4,7 @@
 #include "agent/core/fleet/occupancy.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/second_copy.h"
+#include "agent/core/model/silent_moves.h"
 #include "agent/core/needs/drains.h"
 #include "agent/core/planning/sleeping_voter.h"
 #include "agent/core/planning/voter_seats.h"
@@ -377,8 +378,14 @@ void progress_of_drain(const struct progress_context *c, const char *host, struc
         describe_arrivals(c, host, n_listed, ret);
     if (progress_get_state(ret) != PROGRESS_STATE_SUCCEEDED)
         return;
+    const Skein__VmDetail *silent =
+        silent_moves_find_due_guest(c->view, c->state, host, c->s->now.wall);
     const char *voter = progress_find_awaited_voter(c, host);
-    if (voter != NULL)
+    if (silent != NULL)
+        progress_set(ret, PROGRESS_GUEST_SILENT, host,
+                     "VM %s has not answered since it left %s, and returns unless it answers",
+                     silent->name, host);
+    else if (voter != NULL)
         progress_set(ret, PROGRESS_VOTER_WAKING, voter,
                      "the quorum needs %s until the voter %s has woken from standby", host, voter);
     else

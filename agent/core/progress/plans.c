@@ -17,7 +17,7 @@ static bool describe_silent_guest(const struct plan *p, struct progress *ret)
         progress_set_for_plan(ret, PROGRESS_PLAN_FAILED, p,
                               "VM %s has migrated to %s, but has stopped answering there",
                               item->move->vm, item->move->to);
-        ret->remedy = "repair that host's network, or run: skein plan rollback PLAN";
+        ret->remedy = "repair that host's network; skein status says whether the VM has returned";
         return true;
     }
     return false;

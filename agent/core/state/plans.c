@@ -1,9 +1,11 @@
 /* state/plans.c - plans enter the state and change; what a planner may make of one by its word. */
 #include "agent/core/orders/spread_request.h"
 #include "agent/core/orders/start_request.h"
+#include "agent/core/plan/guest_return.h"
 #include "agent/core/state/exclusion.h"
 #include "agent/core/state/old_rules.h"
 #include "agent/core/state/state_priv.h"
+#include "proto/base/cause.h"
 
 void state_set(struct state *st, struct plan *p, Skein__PlanState to, const char *reason)
 {
@@ -214,12 +216,47 @@ static int approve_way_back(const struct state *st, struct plan *p, struct err *
     return 0;
 }
 
+/* Returns the VM's last successful migration, or NULL. */
+static const struct plan_item *find_last_migration(const struct state *st, const char *uuid)
+{
+    FOR_EACH_PLAN_NEWEST_FIRST (p, st) {
+        for (size_t i = p->body->n_moves; i-- > 0;) {
+            const struct plan_item *item = &p->items[i];
+            if (item->move->type == PLAN_MIGRATE && text_is(item->move->uuid, uuid) &&
+                plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
+                return item;
+        }
+    }
+    return NULL;
+}
+
+/* Agents of 0.7.0 demand a signature for the return, so it waits for one until they are gone. */
+static int approve_guest_return(const struct state *st, struct plan *p, struct err *err)
+{
+    struct err closed;
+    if (!plan_is_plain_guest_return(p->body) || st->version < CLUSTER_VERSION_0_8)
+        return 0;
+    const struct plan_move *back = p->body->moves;
+    const struct plan_item *last = find_last_migration(st, back->uuid);
+    if (last == NULL || !text_is(last->report->cause, CAUSE_GUEST_SILENT) ||
+        !text_is(last->move->from, back->to) || !text_is(last->move->to, back->from))
+        return err_set(err, ERR_DENIED,
+                       "plan %s: VM %s has not stopped answering after a migration from %s to %s",
+                       p->body->id, back->vm, back->to, back->from);
+    if (state_judge(st, p, st->last.at, &closed) < 0)
+        return 0;
+    p->state = SKEIN__PLAN_STATE__PLAN_APPROVED;
+    replace_copy(&p->reason, "the approval of the migration covers the return");
+    return 0;
+}
+
 int state_apply_put(struct state *st, const Skein__PlanPut *put, struct err *err)
 {
     _cleanup_(plan_freep) struct plan *p = NULL;
     if (check_put(st, put, err) < 0 || plan_new(put, &p, err) < 0 ||
         old_rules_check_lock(st, p->body, err) < 0 || attach_request(st, p, err) < 0 ||
-        approve_recovery(st, p, err) < 0 || approve_way_back(st, p, err) < 0)
+        approve_recovery(st, p, err) < 0 || approve_way_back(st, p, err) < 0 ||
+        approve_guest_return(st, p, err) < 0)
         return -(int)err->code;
     p->changed_at = st->last.at;
     p->made_at = MAX(st->last.at, admin_newest_hold(st->admin));

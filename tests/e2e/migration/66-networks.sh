@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# On hosts with dual-stack names: no VM goes to a bridge whose uplink is down, a guest that falls silent stops the drain's other
-# migrations, policies wait for a decision on an isolated network, and a plan shows why the source did not start.
+# On hosts with dual-stack names: no VM goes to a bridge whose uplink is down, a guest that falls silent returns and stops the drain's
+# other migrations, policies wait for a decision on an isolated network, and a plan shows why the source did not start.
 #
 # needs: lab
-# duration: 220
+# duration: 260
 # covers: agent/core/execution/guest_check.c agent/core/model/connectivity.c agent/core/api/network_health.c
 # covers: agent/io/host/network/uplink.c agent/io/libvirt/peer.c
 # shellcheck disable=SC2046 # `as` prints several words on purpose
@@ -55,8 +55,14 @@ check "the first guest falls silent, and the second stays" run_next_plan \
     '([.[].state] | sort) == ["CANCELLED", "SUCCEEDED"] and all(.[]; .message | test("answer"))'
 check "the silent guest is a finding" wait_until 10 findings 1 SKEIN_GUEST_SILENT
 check "the drain does not try that host again" says 'stopped answering when it moved to hv2' skein drain --dry-run hv1
+check "the guest returns to the drained host without an approval" wait_until 90 eval 'guest_is web1 hv1 && guest_is web2 hv1'
 lab exec hv2 tc qdisc del dev eth2 root
-check "the finding ends when the guest answers" wait_until 30 findings 0 SKEIN_GUEST_SILENT
+reopens_host() {
+    wait_until 20 skein migrate --accept-loss networks web1 hv2 $(as operator)
+    run_next_plan '[.[].state] == ["SUCCEEDED"]'
+    wait_until 30 findings 0 SKEIN_GUEST_SILENT
+}
+check "the finding ends when a guest has moved to the repaired host" reopens_host
 check "the drain continues" run_next_plan '[.[].state] == ["SUCCEEDED"]'
 check "the host is opened again" skein restore --yes hv1 $(as operator)
 

@@ -160,7 +160,8 @@ def classes(source: str) -> list[str]:
     hourly = {"HOURLY_EXEMPT": "no", "HOURLY_OWN_CLASS": "within its class", "HOURLY_ALL": "yes"}
     return ["A plan's [class](../concepts/policies.md#classes) and content determine its kind of work.\n"
             "If [plans compete](../concepts/plans.md#competing-plans) for a VM, capacity or a migration slot, "
-            "priority 1 goes first.",
+            "priority 1 goes first.\n"
+            "The return of a silent guest needs no approval of its own.",
             table(["Kind", "Class", "Purpose", "Priority", "Approved by", "Reserved plans"],
                   [[k["name"], f"`{k['class']}`", k["purpose"], k["priority"], approvals[k["approval"]],
                     k.get("reserved_plans", "0")] for k in kinds]),

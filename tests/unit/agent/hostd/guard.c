@@ -433,6 +433,28 @@ static void a_crashed_vm_starts_without_approval(void **state _unused_)
     assert_ok(start_without_approval(), &err);
 }
 
+static int return_without_approval(enum hv_kind kind, const char *action)
+{
+    policy = "";
+    return RUN(.kind = kind, .action = plan("safety", action, NULL));
+}
+
+static void a_return_undoes_only_an_approved_migration(void **state _unused_)
+{
+    refused(return_without_approval(HV_ADMIT, ARRIVES), ERR_DENIED, "needs an approval");
+    policy = "p";
+    assert_ok(RUN(.kind = HV_ADMIT, .action = approved(ARRIVES)), &err);
+    refused(return_without_approval(HV_ADMIT, ARRIVES), ERR_DENIED, "needs an approval");
+    refused(
+        return_without_approval(HV_MIGRATE, ACTION("migrate", "\"from\":\"hv1\",\"to\":\"hv3\"")),
+        ERR_DENIED, "needs an approval");
+    host.fails_with = ERR_UNAVAILABLE;
+    assert_err(return_without_approval(HV_MIGRATE, LEAVES), &err, ERR_UNAVAILABLE, "fails");
+    host.fails_with = ERR_OK;
+    assert_ok(return_without_approval(HV_MIGRATE, LEAVES), &err);
+    refused(return_without_approval(HV_ADMIT, ARRIVES), ERR_DENIED, "needs an approval");
+}
+
 static void a_late_copy_is_stopped_only_if_another_host_has_the_vm(void **state _unused_)
 {
 #define LATE_COPY .kind = HV_FORGET, .move.to = "hv2", .move.forget = HV_FORGET_LATE_COPY
@@ -641,6 +663,7 @@ int main(void)
         TEST(only_a_recent_shutdown_is_repeated),
         TEST(only_a_vm_that_a_reboot_has_stopped_starts_without_approval),
         TEST(a_crashed_vm_starts_without_approval),
+        TEST(a_return_undoes_only_an_approved_migration),
         TEST(a_late_copy_is_stopped_only_if_another_host_has_the_vm),
         TEST(a_shipped_policy_cannot_pose_as_a_drain),
         TEST(a_standing_order_keeps_its_hourly_limit),
