@@ -119,6 +119,7 @@ static void silent_guest_returns_to_drained_host(struct sim *s)
     EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4);
     EXPECT(s, find_return(s)->n_votes == 0);
     EXPECT_WITHIN(s, 10 * MINUTE, ha_running_on(s, 0) == HV1 || ha_running_on(s, 0) == HV3);
+    EXPECT_WITHIN(s, MINUTE, !has_open_plan(s));
     s->all->hosts[HV2].lacks_vlan = false;
     EXPECT(s, try_migration(s, 0, true));
     EXPECT_WITHIN(s, 2 * MINUTE, !has_finding(s, "SKEIN_GUEST_SILENT"));

@@ -50,7 +50,7 @@ bool silent_moves_host_takes_guests_back(const struct state *state, const struct
         return ordered == SKEIN__HOST_STATE__HOST_UP;
     if (state_cluster_version(state) < CLUSTER_VERSION_0_8)
         return false;
-    return source->summary != NULL && !source->summary->shuts_down;
+    return view_reachable(source) && source->summary != NULL && !source->summary->shuts_down;
 }
 
 static bool has_open_return(const struct state *state, const char *uuid)

@@ -39,14 +39,13 @@
 #define START_GATE_WERE_GUARDED "boot-ended" /* that list, as of the end of the last boot */
 #define START_GATE_UNGUARDED "unguarded"     /* that list, while libvirt cannot run the hook */
 #define START_GATE_CHECKED "boot-checked"
-#define START_GATE_UNANSWERED                                                                      \
-    "unanswered-" /* and the boot in which the hook has waited in vain                             \
-                   */
 #define START_GATE_LIST_MAX (64u << 20)
 /* Prefixes of files in that directory: overrides that are not in the audit log yet, and starts that
  * were refused during the boot. */
 #define START_GATE_USED "used-"
 #define START_GATE_DEFERRED "deferred-"
+/* The prefix of a marker. The boot follows in which the hook has waited in vain for an answer. */
+#define START_GATE_UNANSWERED "unanswered-"
 /* The prefix of a record. The VM's name follows, and the file holds the VM's UUID. */
 #define START_GATE_DEPARTED "departed-"
 #define START_GATE_RETURNING " returning" /* follows the UUID; see start_gate_note_return() */

@@ -224,6 +224,7 @@ static void a_result_keeps_its_members(void **state _unused_)
 static const struct grant full_grant = {PLAN_COPY_STORAGE,
                                         true,
                                         true,
+                                        true,
                                         "permit",
                                         "tmp-use",
                                         19,
@@ -284,6 +285,7 @@ static void a_grant_of_version_0_4_is_read(void **state _unused_)
 
     uint8_t file[4144] = {0};
     struct grant decoded, expected = full_grant;
+    expected.is_return = false;
     for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
         memcpy(file + parts[i].offset, parts[i].bytes, strlen(parts[i].bytes) + 1);
     assert_false(grant_decode(file, sizeof file - 1, &decoded));
