@@ -58,12 +58,18 @@ static bool has_failed_repeatedly(const char *uuid)
 
 /* ---- the VM ---- */
 
-/* The first pivot makes libvirt write the profile again, which then denies writing to the backing
- * files of the other disks. */
-bool overlay_obstacles_has_apparmor_defect(const char *text, unsigned long libvirt, size_t n_disks)
+const char *overlay_obstacles_judge_confinement(const char *text, unsigned long libvirt,
+                                                size_t n_disks)
 {
-    return n_disks > 1 && libvirt < APPARMOR_FIXED_SINCE &&
-           strstr(text, "model='apparmor'") != NULL;
+    /* The overlay of a failed move can be merged only if libvirt relabels the disk for it, which no
+     * test has shown. */
+    if (strstr(text, "model='selinux'") != NULL)
+        return "its host uses SELinux";
+    if (strstr(text, "model='apparmor'") == NULL || libvirt >= APPARMOR_FIXED_SINCE)
+        return NULL;
+    /* The first pivot makes libvirt write the profile again, which then denies writing to the
+     * backing files of the other disks. */
+    return n_disks > 1 ? "it has several local disks, and AppArmor with libvirt before 12.1" : NULL;
 }
 
 static bool has_space(const struct host_pools *pools, const struct host_pool *pool)
@@ -139,8 +145,9 @@ static const char *find_obstacle(virDomainPtr dom, const char *text,
      * own lock guards a local file. */
     if (!text_is(home->lock_manager, "none") && !text_is(home->lock_manager, "lockd"))
         return "its host's lock manager is not virtlockd";
-    if (overlay_obstacles_has_apparmor_defect(text, libvirt, n_disks))
-        return "it has several local disks, and AppArmor with libvirt before 12.1";
+    const char *obstacle = overlay_obstacles_judge_confinement(text, libvirt, n_disks);
+    if (obstacle != NULL)
+        return obstacle;
     if (has_failed_repeatedly(vm->uuid))
         return "its last moves by difference have failed";
     return judge_disks(dom, text, pools, vm);

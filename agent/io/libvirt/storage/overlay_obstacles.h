@@ -15,7 +15,9 @@ void overlay_obstacles_describe(virDomainPtr dom, const char *text,
  * cause, so the VM's next moves use the full mirror. */
 void overlay_obstacles_note_result(struct libvirt *lv, const char *uuid, bool has_failed);
 
-/* Returns true if libvirt's AppArmor profile may keep QEMU from merging the overlays again. */
-bool overlay_obstacles_has_apparmor_defect(const char *text, unsigned long libvirt, size_t n_disks);
+/* Returns why AppArmor or SELinux may keep QEMU from merging the overlays again, or NULL. `text` is
+ * the VM's live definition. */
+const char *overlay_obstacles_judge_confinement(const char *text, unsigned long libvirt,
+                                                size_t n_disks);
 
 #endif

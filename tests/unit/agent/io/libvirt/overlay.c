@@ -110,11 +110,24 @@ static void host_finds_its_own_obstacles(void **state _unused_)
 static void old_apparmor_allows_one_disk(void **state _unused_)
 {
     static const char apparmor[] = "<seclabel type='dynamic' model='apparmor'/>";
-    static const char selinux[] = "<seclabel type='dynamic' model='selinux'/>";
-    assert_false(overlay_obstacles_has_apparmor_defect(apparmor, 11003000, 1));
-    assert_true(overlay_obstacles_has_apparmor_defect(apparmor, 11003000, 2));
-    assert_false(overlay_obstacles_has_apparmor_defect(apparmor, 12001000, 2));
-    assert_false(overlay_obstacles_has_apparmor_defect(selinux, 11003000, 2));
+    assert_null(overlay_obstacles_judge_confinement(apparmor, 11003000, 1));
+    assert_non_null(overlay_obstacles_judge_confinement(apparmor, 11003000, 2));
+    assert_null(overlay_obstacles_judge_confinement(apparmor, 12001000, 2));
+}
+
+/* This tests only the decision, from libvirt's definition. No kernel enforces the label. */
+static void selinux_gets_the_full_mirror(void **state _unused_)
+{
+    _cleanup_(freep) char *plain = format_vm(disk, NULL);
+    _cleanup_(freep) char *labelled =
+        xasprintf("%.*s<seclabel type='static' model='selinux' relabel='yes'>"
+                  "<label>system_u:system_r:svirt_t:s0:c1,c2</label></seclabel></domain>",
+                  (int)(strlen(plain) - strlen("</domain>")), plain);
+    libvirt_domp(&dom);
+    dom = virDomainDefineXML(conn, labelled);
+    assert_int_equal(virDomainCreate(dom), 0);
+    expect_obstacle("lockd", 1, "SELinux");
+    assert_int_equal(virDomainDestroy(dom), 0);
 }
 
 /* qemu-io answers a command only when it has opened the image. */
@@ -399,6 +412,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(host_finds_its_own_obstacles),
         cmocka_unit_test(old_apparmor_allows_one_disk),
+        cmocka_unit_test_setup_teardown(selinux_gets_the_full_mirror, set_up, tear_down),
         TEST(disk_is_frozen_only_when_qemu_cannot_write),
         TEST(raw_disk_is_merged_offline),
         TEST(qcow2_disk_is_merged_offline),
