@@ -261,6 +261,21 @@ static void add_storage(const struct model_vm *vm, const struct model_host *to, 
     ret->ms = sat_add(ret->ms, ms);
 }
 
+void predict_preparation(const struct model *m, struct planner_action *a)
+{
+    const struct model_vm *vm = &m->vms[a->vm];
+    int64_t mib = MAX(vm->local_disk_mib, (int64_t)0);
+    int64_t sent_mib = mib - MIN(kept_copies_vm_mib(vm, &m->hosts[a->to]), mib);
+    /* The limits of the request and of the source also apply to the reading. */
+    int64_t read_mib_s = MIN((int64_t)DISK_READ_MIB_S, MAX((int64_t)a->how.bandwidth_mib_s, 1));
+    if (m->hosts[a->from].migration_limit_mib_s > 0)
+        read_mib_s = MIN(read_mib_s, m->hosts[a->from].migration_limit_mib_s);
+    int64_t read_ms = ms_for(sat_mul(mib, 1024), read_mib_s * 1024);
+    int64_t link_ms =
+        ms_for(sat_mul(sent_mib, 1024), share_kib_s(route_of(m, a->from, a->to, 1, 1), false));
+    a->estimate = (struct planner_estimate){.ms = MAX(MAX(read_ms, link_ms), 1), .mib = sent_mib};
+}
+
 static bool host_supports_zstd(const struct model_host *h)
 {
     bool libvirt_has_parameter = h->libvirt != NULL && strverscmp(h->libvirt, "9.4") >= 0;

@@ -32,6 +32,9 @@ void predict_again(const struct model *m, const struct planner_action *step, int
 void predict_migration_time_on_shared_link(const struct model *m, int64_t sharing,
                                            struct planner_action *a);
 
+/* Estimates an action of the type PLAN_PREPARE_COPY, which reads and sends at the same time. */
+void predict_preparation(const struct model *m, struct planner_action *a);
+
 bool predict_migration_supports_zstd(const struct model *m, const struct model_vm *vm, int from,
                                      int to);
 bool predict_vm_has_migration_settings_tag(const struct model_vm *vm); /* see model/way.h */

@@ -3,7 +3,6 @@
 
 #include "planner/core/constraints/fit_defects.h"
 #include "planner/core/constraints/side_effects.h"
-#include "planner/core/model/kept_copies.h"
 #include "planner/core/plan/predict.h"
 #include "planner/core/wake.h"
 #include "planner/worker/plan/planning_priv.h"
@@ -71,7 +70,11 @@ static int fixed_plan(const struct planning *p, const struct model *m,
                       struct planner_action *actions, int n, json_t **ret, struct err *err)
 {
     _cleanup_(freep) struct planner_forecast *none = xcalloc((size_t)m->n_hosts + 1, sizeof *none);
+    int64_t makespan_ms = 0;
+    for (int i = 0; i < n; i++)
+        makespan_ms = sat_add(makespan_ms, actions[i].estimate.ms);
     const struct planner_result result = {.actions = actions,
+                                          .makespan_ms = makespan_ms,
                                           .n_actions = n,
                                           .n_steps = n,
                                           .stopped_by = "",
@@ -146,9 +149,7 @@ static int prepare_copy(const struct named_moves *x, json_t **ret, struct err *e
     }
     struct planner_action copy = {
         .type = PLAN_PREPARE_COPY, .vm = at.vm, .from = vm->host, .to = at.to, .how = x->how};
-    int64_t mib = MAX(vm->local_disk_mib, (int64_t)0);
-    copy.estimate.mib = mib - MIN(kept_copies_vm_mib(vm, &x->model->hosts[at.to]), mib);
-    copy.estimate.ms = sat_mul(mib, 1000) / x->how.bandwidth_mib_s; /* it also limits the reading */
+    predict_preparation(x->model, &copy);
     snprintf(copy.reason, sizeof copy.reason, "requested by a user");
     return fixed_plan(x->p, x->model, &copy, 1, ret, err);
 }

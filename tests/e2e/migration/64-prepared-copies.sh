@@ -34,6 +34,7 @@ begins_slowly() { wait_until 30 ask_to_prepare --bandwidth 1 && approve && wait_
 delete_copies() { on hv2 'rm .skein-copies/*.kept'; }
 
 check "a copy is prepared on the host that the planner chooses" prepares
+check "its plan has a duration" shows '.impact.duration_ms >= 2000 and .impact.duration_ms < 5000'
 check "that host has copies of both disks" wait_until 20 eval 'has_copy hv2 db.qcow2 && has_copy hv2 db.raw'
 check "which are no images" on hv2 'test -z "$(ls)"; ! qemu-img info -f qcow2 .skein-copies/*_db.qcow2.kept'
 check "the VM has stayed, without an overlay" eval 'guest_is db hv1 && has_no_overlay hv1'

@@ -2,6 +2,7 @@
 #include "tests/lib/test.h"
 
 #include "planner/core/plan/plan_doc.h"
+#include "planner/core/plan/predict.h"
 #include "planner/core/planner.h"
 #include "proto/canon.h"
 
@@ -11,13 +12,11 @@
     "'storage':[{'name':'local','shared':false,'free_mib':900000}]}"
 #define KEPT_ON(host) "'kept_copies':[{'host':'" host "','unchanged_mib':98000}]"
 
-/* Drains the host a, whose VM has one file with these members. Returns the plan's action. */
-static json_t *drain(const char *members)
+/* The VM of the host a has one file with these members. */
+static struct model *make_model(const char *members)
 {
     struct err err = {0};
-    _cleanup_json_ json_t *body = NULL;
-    _cleanup_(model_freep) struct model *m = NULL;
-    _cleanup_(planner_result_freep) struct planner_result *r = NULL;
+    struct model *m = NULL;
     _cleanup_(freep) char *text = xasprintf(
         "{'schema':'skein.snapshot/1','taken_at':'2026-11-23T12:00:00Z','storage_local':'drain',"
         "'hosts':[%s,%s,%s],'vms':[{'name':'db','host':'a','state':'running','vcpus':1,"
@@ -27,6 +26,16 @@ static json_t *drain(const char *members)
     for (char *c = text; (c = strchr(c, '\'')) != NULL;)
         *c = '"';
     assert_ok(model_parse(text, strlen(text), &m, &err), &err);
+    return m;
+}
+
+/* Drains the host a, and returns the plan's action. */
+static json_t *drain(const char *members)
+{
+    struct err err = {0};
+    _cleanup_json_ json_t *body = NULL;
+    _cleanup_(model_freep) struct model *m = make_model(members);
+    _cleanup_(planner_result_freep) struct planner_result *r = NULL;
     const int source = model_find_host(m, "a");
     const struct planner_problem problem = {
         .model = m, .mode = PLANNER_DRAIN, .now = m->taken_at, .sources = &source, .n_sources = 1};
@@ -72,12 +81,31 @@ static void a_full_copy_has_its_reason_and_its_whole_cost(void **state _unused_)
     assert_in_range(estimate(action, "mib"), 100000, 100200);
 }
 
+static int64_t predict_preparation_s(const char *to, uint32_t mib_s)
+{
+    _cleanup_(model_freep) struct model *m = make_model("'by_difference':true," KEPT_ON("b"));
+    struct planner_action a = {.type = PLAN_PREPARE_COPY,
+                               .from = model_find_host(m, "a"),
+                               .to = model_find_host(m, to),
+                               .how.bandwidth_mib_s = mib_s};
+    predict_preparation(m, &a);
+    return a.estimate.ms / 1000;
+}
+
+static void a_preparation_takes_as_long_as_its_slowest_part(void **state _unused_)
+{
+    assert_int_equal(predict_preparation_s("b", 25), 4000);      /* the limit */
+    assert_int_equal(predict_preparation_s("b", 1000), 200);     /* the disk */
+    assert_in_range(predict_preparation_s("c", 1000), 900, 960); /* the link */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_host_with_a_copy_is_preferred),
         cmocka_unit_test(a_move_back_costs_one_reading_of_the_disk),
         cmocka_unit_test(a_full_copy_has_its_reason_and_its_whole_cost),
+        cmocka_unit_test(a_preparation_takes_as_long_as_its_slowest_part),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
