@@ -25,7 +25,7 @@ async function planOf({ vms, hosts }) {
   const body = { class: 'thermal', reason: 'hv2 at 82.6 °C (limit 75)', policy: { name: 'thermal_relief' }, steps: [{ actions }], refused: [], predicted: { makespan_ms: 18000 } }
   const own = hex(await digest('skein.plan/1', body))
   return { id: own.slice(0, 12), digest: own, body, state: 'ONGOING', made_at: ago(0.1), changed_at: ago(0), approvals: [{ person: 'anna', verdict: 'approve', at: ago(0) }],
-    results: [{ action: 's1-0', state: 'STARTED', ended_at: null }], progress: { 's1-0': { percent: 40, remaining_mib: 512, eta_ms: 4000 } } }
+    results: [{ action: 's1-0', state: 'STARTED', ended_at: null }], progress: { 's1-0': { percent: 40, remaining_mib: 512, eta_ms: 4000, phase: 'comparing and sending the disks' } } }
 }
 
 /** What an agent would answer, by path. @param {number} n hosts @param {number} [seed] */
@@ -174,7 +174,7 @@ await run({
     await shows(page, 'main', /balance.*Automatic until revoked: up to 20 migrations.*spread.*Not automatic/)
     await go(page, '#/')
     await page.click('text=Show progress')
-    await shows(page, '.steps', '40 % · 512 MiB left · about 4 s · expected downtime 60 ms, 300 ms at most')
+    await shows(page, '.steps', '40 % · 512 MiB left · about 4 s · comparing and sending the disks · expected downtime 60 ms, 300 ms at most')
     await shows(page, '.steps', 'carried out by OpenStack Nova')
     await shows(page, '.steps', 'Migration settings: zstd level 3, 4 connections.')
     await shows(page, '.steps .warning', 'Not encrypted')

@@ -19,7 +19,8 @@ function progress(action, now) {
     now.percent === undefined ? 'starting' : `${now.percent} %`,
     now.remaining_mib !== undefined && `${memory(now.remaining_mib)} left`,
     now.eta_ms !== undefined && `about ${duration(now.eta_ms)}`,
-    action.estimate && `expected downtime ${duration(action.estimate.downtime_ms)}${limit ? `, ${duration(limit)} at most` : ''}`,
+    now.phase,
+    action.type === 'migrate' && action.estimate && `expected downtime ${duration(action.estimate.downtime_ms)}${limit ? `, ${duration(limit)} at most` : ''}`,
   ]
   return h('p', {}, h('progress', { max: 100, value: now.percent, 'aria-label': `${action.vm ?? action.host}: ${action.type}` }), facts.filter(Boolean).join(' · '))
 }
@@ -35,6 +36,7 @@ function outcome(plan, action) {
       typeof result.transferred_mib === 'number' && `; sent ${memory(result.transferred_mib)}`,
       result.saved_mib !== undefined && `; ${memory(result.saved_mib)} was already there`, result.message && ` · ${result.message}`)
   }
+  if (action.type === 'prepare-copy' && estimate) return h('p', { class: 'small' }, `Expected: ${memory(estimate.mib)} in ${duration(estimate.ms)}.`)
   return h('p', { class: 'small' }, action.type === 'migrate' && estimate &&
     `Expected: ${memory(estimate.mib)} in ${duration(estimate.ms)}, with ${duration(estimate.downtime_ms)} of downtime.`)
 }
