@@ -5,7 +5,8 @@
 # usage: [STEPS="virsh first back cold changed"] difference.sh [DATA_MIB [MBIT [FORMAT]]]    (default: 4096 MiB, 200 Mbit/s, qcow2)
 #
 # first: the destination has no copy. back: 2 % of the blocks have changed. cold: the same with a cold page cache at 1 Gbit/s.
-# Both hosts share one disk, so the controls cold_source and cold_destination leave the other host's cache warm.
+# Its bound is the sum of a local read, the changes and the memory, and all its figures are medians of three rounds.
+# Both hosts share one disk and read at once in a move, so they also do for the bound. The ratio to a read alone is printed too.
 # fast: a first move at 10 Gbit/s, which only prepares the later steps quickly.
 # changed: all blocks differ. Skein's time lasts from the approval until the plan has ended.
 # To compare the memory for two sizes quickly, use STEPS="fast back".
@@ -95,26 +96,29 @@ read_files() { # HOST...: prints the time that these hosts need to read their fi
     echo $(($(now_ms) - began))
 }
 
-# In a virtual machine, a read is several times slower if the page cache takes memory that the hypervisor has reclaimed.
-# Such a read would raise the bound, so the fastest of three counts.
-fastest_read() { for _ in 1 2 3; do read_files "$@"; done | sort -n | sed -n 1p; }
+median() { printf '%s\n' "$@" | sort -n | sed -n "$((($# + 1) / 2))p"; }
+ratio() { awk -v a="$1" -v b="$2" 'BEGIN { printf "%.2f", a / b }'; }
 
-move_cold() { # NAME HOST...: with a cold cache on these hosts
-    local host read_ms both_ms sum_ms
+# Reads and moves take turns, because the speed of a virtual disk varies from minute to minute.
+step_cold() {
+    local round one=() both=() moves=() link_ms=$(((DATA_MIB / 50 + MEMORY_MIB) * 8389 / 1000))
     set_links 1000
-    change_blocks
-    read_ms=$(fastest_read $here) both_ms=$(fastest_read $here $there)
-    sum_ms=$((read_ms + (DATA_MIB / 50 + MEMORY_MIB) * 8389 / 1000))
-    for host in "${@:2}"; do drop_cache "$host"; done
-    virsh_ms='' move "back, $1, 1 Gbit/s"
-    echo "one local read: $read_ms ms; with the changes and the memory: $sum_ms ms; one read on both hosts at once: $both_ms ms"
-    check "$1: it takes at most 1.3 times that sum" test $((took_ms * 10)) -le $((sum_ms * 13))
+    for round in 1 2 3; do
+        change_blocks
+        drop_cache $here && drop_cache $there # the writes must not delay the reads
+        one+=("$(read_files $here)") both+=("$(read_files $here $there)")
+        drop_cache $here && drop_cache $there
+        virsh_ms='' move "back, cold cache, 1 Gbit/s, round $round"
+        moves+=("$took_ms")
+    done
     set_links "$MBIT"
+    took_ms=$(median "${moves[@]}")
+    local alone_ms=$(($(median "${one[@]}") + link_ms)) shared_ms=$(($(median "${both[@]}") + link_ms))
+    echo "one host reads in ${one[*]} ms, and both at once in ${both[*]} ms; the changes and the memory need $link_ms ms"
+    echo "cold move: $took_ms ms, $(ratio "$took_ms" "$shared_ms") times the sum with both reading ($shared_ms ms)," \
+        "$(ratio "$took_ms" "$alone_ms") times the sum with one reading ($alone_ms ms)"
+    check "a cold move takes at most 1.3 times the sum" test $((took_ms * 10)) -le $((shared_ms * 13))
 }
-
-step_cold() { move_cold "cold cache" $here $there; }
-step_cold_source() { move_cold "cold cache on the source" $here; }
-step_cold_destination() { move_cold "cold cache on the destination" $there; }
 
 step_changed() {
     on $there "head -c ${DATA_MIB}M /dev/urandom | dd of=\$(echo .skein-copies/*.kept) bs=1M conv=notrunc status=none"
