@@ -183,6 +183,8 @@ static int check_release(const struct check *c, struct err *err)
     if (strcmp(r.path, move->left) != 0 || strcmp(r.uuid, move->uuid) != 0 ||
         r.since != move->released || strcmp(r.runs_on, move->to[0] != '\0' ? move->to : host) != 0)
         return err_set(err, ERR_DENIED, "the signed command releases another file");
+    if (strcmp(r.person, move->released_by) != 0)
+        return err_set(err, ERR_DENIED, "another user has signed the command");
     return 0;
 }
 

@@ -176,6 +176,7 @@ take_sources(skein_hostd_shared skein_agent_io
     agent/io/host/storage/files.c
     agent/io/host/storage/image.c
     agent/io/host/storage/kept_copies.c
+    agent/io/host/storage/kept_deletions.c
     agent/io/host/storage/mounts.c
     agent/io/host/storage/patch_receiver.c
     agent/io/host/storage/patch_target.c

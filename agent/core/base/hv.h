@@ -201,6 +201,7 @@ struct hv_move {
     const char *files;          /* MIGRATE, DISK_COPY: hv_job.files; set only during the call */
     msec released; /* DISK_TIDY: left is the disk that a move to another site has kept since this
                     * time, a user has released it, and the VM runs on the host `to` */
+    char released_by[128]; /* DISK_TIDY: that user */
 };
 
 /* Where a disk is that is copied to another pool. */

@@ -283,7 +283,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     follow_shutdowns(d, s, view, state);
     start_scheduled_drains(d, s, state);
     leader_advance_cluster_shutdown_or_start(d, s, view, state);
-    leader_manual_moves(d, s, view, state);
+    leader_record_unplanned(d, s, view, state);
     leader_update_rule_states(d, s, view, state);
     if (!task_should_yield(s))
         leader_update_ha_restart_forecast(d, s, view, state);

@@ -97,9 +97,10 @@ void leader_explain(struct leader *d, const struct step *s, const struct view *v
 
 /* ---- leader/origins.c ---- */
 
-/* Records the migrations that hosts have seen happen outside Skein. */
-void leader_manual_moves(struct leader *d, struct step *s, const struct view *view,
-                         const struct state *state);
+/* Records the migrations that hosts have seen happen outside Skein, and the kept copies that they
+ * have deleted. */
+void leader_record_unplanned(struct leader *d, struct step *s, const struct view *view,
+                             const struct state *state);
 
 /* ---- leader/inventory.c ---- */
 

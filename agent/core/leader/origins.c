@@ -1,9 +1,11 @@
-/* leader/origins.c - records the migrations that happen outside Skein, for skein history. */
+/* leader/origins.c - records for skein history what happens without a plan: migrations outside
+ * Skein, and deletions of kept copies. */
 #include <stdio.h>
 
 #include "agent/core/fleet/reports.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/state/timeline.h"
+#include "agent/core/state/version.h"
 #include "proto/base/tidy.h"
 
 #define MANUAL_MOVES_MS 2000 /* between two searches; a host samples its VMs every 3 s */
@@ -37,8 +39,35 @@ static void look_at_vm(struct leader *d, struct step *s, const struct state *sta
         json_object_set_new(d->vm_hosts, vm->uuid, json_string(host));
 }
 
-void leader_manual_moves(struct leader *d, struct step *s, const struct view *view,
-                         const struct state *state)
+/* Proposes the deletions that follow the last recorded one. A host that no longer lists that one
+ * has made all of its deletions later. */
+static void propose_deleted_copies(struct leader *d, struct step *s, const struct state *state,
+                                   const struct view_host *host)
+{
+    const Skein__HostCapability *cap = host->capability;
+    if (cap == NULL || cap->n_deleted_copies == 0)
+        return;
+    if (state_cluster_version(state) < CLUSTER_VERSION_0_8)
+        return;
+    uint64_t recorded_ms = timeline_get_last_deletion(state_timeline(state), host->name);
+    size_t first = cap->n_deleted_copies;
+    while (first > 0 && cap->deleted_copies[first - 1]->at_ms != recorded_ms)
+        first--;
+    if (first == cap->n_deleted_copies)
+        return;
+    char key[LEADER_KEY_SIZE];
+    snprintf(key, sizeof key, "deleted copies %.40s", host->name);
+    if (term_is_busy(d->term, key) || !term_has_room_for_routine_entry(d->term))
+        return;
+    Skein__DeletedCopies deleted = SKEIN__DELETED_COPIES__INIT;
+    deleted.host = (char *)host->name;
+    deleted.copies = cap->deleted_copies + first;
+    deleted.n_copies = cap->n_deleted_copies - first;
+    term_propose(d->term, s, key, LEADER_ENTRY(DELETED_COPIES, deleted_copies, &deleted));
+}
+
+void leader_record_unplanned(struct leader *d, struct step *s, const struct view *view,
+                             const struct state *state)
 {
     size_t n_vms = 0;
     if (s->now.mono < d->manual_moves_at)
@@ -54,6 +83,8 @@ void leader_manual_moves(struct leader *d, struct step *s, const struct view *vi
         bool has_new_report =
             view_time_since(h, VIEW_LISTED_VMS, s->now) <= s->now.mono - last_search;
         n_vms += h->n_vms;
+        if (current)
+            propose_deleted_copies(d, s, state, h);
         for (size_t k = 0; current && k < h->n_vms; k++)
             if (view_vm_is_running(h, k) && (has_new_report || h->vms[k]->manual_move_ms != 0))
                 look_at_vm(d, s, state, h->name, h->vms[k]);

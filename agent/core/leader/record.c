@@ -290,7 +290,7 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
     case STATE_POLICY_FACTS:
     case STATE_FENCE:  /* fence_applied() records it */
     case STATE_TOLD:   /* the log of whoever sent it says so */
-    case STATE_MANUAL: /* the destination has audited it */
+    case STATE_MANUAL: /* the host that reported it has a record */
     case STATE_VOTERS: /* every host does, when it learns of it */
     case STATE_HEAD:   /* a record of it would want a new head */
         break;

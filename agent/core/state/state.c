@@ -295,6 +295,8 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
         return state_apply_report(st, entry->report, err);
     case SKEIN__ENTRY__KIND_MANUAL_MOVE:
         return state_apply_manual_move(st, entry->manual_move, err);
+    case SKEIN__ENTRY__KIND_DELETED_COPIES:
+        return state_apply_deleted_copies(st, entry->deleted_copies, err);
     case SKEIN__ENTRY__KIND_CLOSE:
         return state_apply_close(st, entry->close, err);
     case SKEIN__ENTRY__KIND_ORDER_USE:

@@ -45,7 +45,7 @@ enum state_change_kind {
     STATE_PERMIT,
     STATE_REPORT,
     STATE_COMMAND,   /* a request for a move came or was closed */
-    STATE_MANUAL,    /* a migration outside Skein was recorded */
+    STATE_MANUAL,    /* a migration outside Skein, or the deletion of kept copies, was recorded */
     STATE_ADMIN,     /* a person ordered something of hosts, VMs or the whole */
     STATE_ORDER,     /* a standing order was given or taken back: verb, about */
     STATE_HEAD,      /* of a host's audit log */

@@ -127,6 +127,8 @@ int state_roll_restore(struct state *st, const Skein__Roll *r, struct err *err);
 /* ---- state/timeline.c ---- */
 
 int state_apply_manual_move(struct state *st, const Skein__TimelineRecord *r, struct err *err);
+int state_apply_deleted_copies(struct state *st, const Skein__DeletedCopies *deleted,
+                               struct err *err);
 void state_note_change(struct state *st); /* records st->last, if the timeline shows its kind */
 
 /* ---- state/roots.c ---- */

@@ -4,6 +4,7 @@
 #include "agent/core/plan/origin.h"
 #include "agent/core/state/changes.h"
 #include "agent/core/state/state_priv.h"
+#include "agent/core/state/version.h"
 #include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
@@ -12,18 +13,21 @@
 
 #define TEXT_MAX 240 /* bytes of each text of a record; within CODEC_NAME_MAX */
 #define MANUAL "manual"
+#define DELETE_COPY "delete-copy"
 
 struct timeline {
     Skein__TimelineRecord **records; /* owned */
     size_t n, cap;
-    size_t dropped; /* a record's serial number is its index plus this */
-    json_t *manual; /* by UUID, the serial numbers for timeline_manual_move() */
+    size_t dropped;    /* a record's serial number is its index plus this */
+    json_t *manual;    /* by UUID, the serial numbers for timeline_manual_move() */
+    json_t *deletions; /* by host, the times for timeline_get_last_deletion() */
 };
 
 struct timeline *timeline_new(void)
 {
     struct timeline *t = xcalloc(1, sizeof *t);
     t->manual = json_object();
+    t->deletions = json_object();
     return t;
 }
 
@@ -33,6 +37,7 @@ void timeline_free(struct timeline *t)
         return;
     codec_free_message_list(t->records, t->n);
     json_decref(t->manual);
+    json_decref(t->deletions);
     free(t);
 }
 
@@ -51,6 +56,11 @@ const Skein__TimelineRecord *timeline_manual_move(const struct timeline *t, cons
 {
     const json_t *serial = uuid != NULL ? json_object_get(t->manual, uuid) : NULL;
     return serial != NULL ? t->records[(size_t)json_integer_value(serial) - t->dropped] : NULL;
+}
+
+uint64_t timeline_get_last_deletion(const struct timeline *t, const char *host)
+{
+    return (uint64_t)json_integer_value(json_object_get(t->deletions, host));
 }
 
 /* ---- adding ---- */
@@ -76,6 +86,8 @@ static void add(struct timeline *t, Skein__TimelineRecord *r)
     else if (manual != NULL && r->to != NULL && text_is(r->state, "SUCCEEDED") &&
              r->at_ms > manual->at_ms)
         json_object_del(t->manual, r->uuid);
+    if (r->host != NULL && text_is(r->event, DELETE_COPY))
+        json_object_set_new(t->deletions, r->host, json_integer(sat_signed(r->at_ms)));
     ARRAY_APPEND(t->records, t->n, t->cap, r);
 }
 
@@ -410,6 +422,60 @@ int state_apply_manual_move(struct state *st, const Skein__TimelineRecord *seen,
     r->cause = label(MANUAL);
     r->reason = label("migrated outside Skein, with virsh or another tool");
     add(st->timeline, r);
+    st->last.kind = STATE_MANUAL;
+    return 0;
+}
+
+/* ---- kept copies ---- */
+
+/* Finds the name also of a deleted VM, from the move that has left its copy. */
+static const char *find_vm_name(const struct state *st, const char *uuid)
+{
+    const Skein__VmRecord *vm = ha_vm(state_ha(st), uuid);
+    if (vm != NULL)
+        return vm->name;
+    FOR_EACH_PLAN (p, st)
+        for (size_t i = 0; i < p->body->n_moves; i++)
+            if (text_is(p->body->moves[i].uuid, uuid))
+                return p->body->moves[i].vm;
+    for (size_t i = st->timeline->n; i-- > 0;) {
+        const Skein__TimelineRecord *r = st->timeline->records[i];
+        if (r->vm != NULL && text_is(r->uuid, uuid))
+            return r->vm;
+    }
+    return NULL;
+}
+
+static bool is_complete_deletion(const Skein__DeletedCopy *copy)
+{
+    if (copy->at_ms == 0 || copy->at_ms > (uint64_t)TIME_MAX)
+        return false;
+    return copy->uuid != NULL && uuid_is_valid(copy->uuid);
+}
+
+int state_apply_deleted_copies(struct state *st, const Skein__DeletedCopies *deleted,
+                               struct err *err)
+{
+    if (state_require_cluster_version(st, CLUSTER_VERSION_0_8, "the record of a deletion", err) < 0)
+        return -(int)err->code;
+    if (deleted->host == NULL || !admin_is_host_name(deleted->host))
+        return err_set(err, ERR_INVALID, "the record of deleted copies names no host");
+    for (size_t i = 0; i < deleted->n_copies; i++)
+        if (!is_complete_deletion(deleted->copies[i]))
+            return err_set(err, ERR_INVALID, "the record of a deleted copy is incomplete");
+    for (size_t i = 0; i < deleted->n_copies; i++) {
+        const Skein__DeletedCopy *copy = deleted->copies[i];
+        Skein__TimelineRecord *r = record_new(DELETE_COPY, (msec)copy->at_ms, copy->person);
+        _cleanup_(freep) char *why =
+            xasprintf("copy of %s (%llu MiB) deleted, because %s", or_empty(copy->name),
+                      (unsigned long long)copy->size_mib, or_empty(copy->reason));
+        r->host = label(deleted->host);
+        r->uuid = label(copy->uuid);
+        r->vm = label(find_vm_name(st, copy->uuid));
+        r->cause = label(r->person != NULL ? "request" : "cleanup");
+        r->reason = label(why);
+        add(st->timeline, r);
+    }
     st->last.kind = STATE_MANUAL;
     return 0;
 }

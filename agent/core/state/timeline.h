@@ -39,6 +39,9 @@ void timeline_add_event(struct timeline *t, const struct timeline_event *e, msec
 size_t timeline_records(const struct timeline *t, Skein__TimelineRecord *const **ret);
 /* The VM's last recorded migration if that happened outside Skein, or NULL. */
 const Skein__TimelineRecord *timeline_manual_move(const struct timeline *t, const char *uuid);
+/* The time of the host's last recorded deletion of a kept copy, or 0. It outlasts that record only
+ * until a restart, so the result of a log entry must not depend on it. */
+uint64_t timeline_get_last_deletion(const struct timeline *t, const char *host);
 
 void timeline_image(const struct timeline *t, Skein__StateImage *image);
 void timeline_restore(struct timeline *t, const Skein__StateImage *image);

@@ -220,6 +220,7 @@ bool disk_facts_differ(const Skein__HostCapability *a, const Skein__HostCapabili
         return false;
     bool differ = a->n_disk_files != b->n_disk_files || a->n_offers != b->n_offers ||
                   a->n_leftovers != b->n_leftovers || a->n_kept_copies != b->n_kept_copies;
+    differ = differ || a->n_deleted_copies != b->n_deleted_copies;
     for (size_t i = 0; i < a->n_kept_copies && !differ; i++)
         differ = !codec_equal(&a->kept_copies[i]->base, &b->kept_copies[i]->base);
     for (size_t i = 0; i < a->n_disk_files && !differ; i++)

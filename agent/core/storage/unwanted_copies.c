@@ -21,22 +21,26 @@ static bool has_file_named(const Skein__VmDetail *vm, const char *name)
     return false;
 }
 
-static bool is_unwanted(const struct copy_judge *j, const struct view_host *host,
-                        const Skein__KeptCopy *copy)
+/* Returns why no move can use the copy, or NULL if one can. */
+static const char *judge_copy(const struct copy_judge *j, const struct view_host *host,
+                              const Skein__KeptCopy *copy)
 {
     const struct view_host *home = NULL;
+    if (copy->uuid == NULL || copy->name == NULL)
+        return NULL;
     const Skein__VmDetail *vm = view_vm(j->view, copy->uuid, &home);
     if (!storage_keeps_copies(j->settings, vm) && vm != NULL)
-        return true;
+        return "storage.keep_copies is off";
     if (llabs(sat_sub(j->wall, sat_signed(copy->since_ms))) < SETTLING_MS)
-        return false;
-    /* The VM was deleted, unless it is on a host that has not reported. */
+        return NULL;
+    /* The inventory also has the VMs of hosts that have not reported. */
     if (vm == NULL)
-        return ha_vm(j->ha, copy->uuid) == NULL;
+        return ha_vm(j->ha, copy->uuid) == NULL ? "its VM was deleted" : NULL;
     if (vm->pending) /* its disks are not known */
-        return false;
-    /* The VM has come back in another way, or the disk was removed. */
-    return home == host || !has_file_named(vm, copy->name);
+        return NULL;
+    if (home == host)
+        return "its VM has returned without it";
+    return has_file_named(vm, copy->name) ? NULL : "its VM no longer has that disk";
 }
 
 Skein__UnwantedCopies *unwanted_copies_find(const struct copy_judge *judge,
@@ -44,12 +48,13 @@ Skein__UnwantedCopies *unwanted_copies_find(const struct copy_judge *judge,
 {
     Skein__UnwantedCopies *unwanted = NULL;
     for (size_t i = 0; host->capability != NULL && i < host->capability->n_kept_copies; i++) {
-        const Skein__KeptCopy *copy = host->capability->kept_copies[i];
-        if (copy->uuid == NULL || copy->name == NULL || !is_unwanted(judge, host, copy))
+        Skein__KeptCopy copy = *host->capability->kept_copies[i];
+        copy.reason = (char *)judge_copy(judge, host, &copy);
+        if (copy.reason == NULL)
             continue;
         if (unwanted == NULL)
             unwanted = codec_new_message(&skein__unwanted_copies__descriptor);
-        ARRAY_PUSH(unwanted->copies, unwanted->n_copies, CODEC_COPY(copy));
+        ARRAY_PUSH(unwanted->copies, unwanted->n_copies, CODEC_COPY(&copy));
     }
     return unwanted;
 }

@@ -69,6 +69,7 @@ static const struct binding job_binding[] = {
     {BIND_AS("copy", hv_job, move.copy)},
     {BIND_AS("left", hv_job, move.left)},
     {BIND_AS("released", hv_job, move.released)},
+    {BIND_AS("released_by", hv_job, move.released_by)},
     {BIND_AS("incoming", hv_job, vm)},
     {BIND_AS("protected_uuids", hv_job, definition), .is_allocated = true},
     {BIND(hv_job, definition), .is_allocated = true},

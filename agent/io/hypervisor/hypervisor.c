@@ -10,7 +10,6 @@
 #include "agent/io/host/probe.h"
 #include "agent/io/host/storage/digest.h"
 #include "agent/io/host/storage/files.h"
-#include "agent/io/host/storage/kept_copies.h"
 #include "agent/io/host/storage/sanlock.h"
 #include "agent/io/hypervisor/fence_driver.h"
 #include "agent/io/hypervisor/none.h"
@@ -204,25 +203,12 @@ static void answer_sought(const Skein__Sought *sought, Skein__HostCapability *ca
         files_offer(mounts, sought->paths[i], cap);
 }
 
-static void delete_copies(const Skein__UnwantedCopies *unwanted)
-{
-    for (size_t i = 0; i < unwanted->n_copies; i++) {
-        struct err err;
-        const char *path = or_empty(unwanted->copies[i]->path);
-        int rc = kept_copies_delete(path, false, &err);
-        if (rc > 0)
-            log_info("deleted %s, which no migration can use", path);
-        if (rc < 0)
-            log_warn("%s", err.msg);
-    }
-}
-
 static int call_observe(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret)
 {
     if (job->bmc_turns != NULL && hv->sensors != NULL)
         sensors_note_refused_bmc_record(hv->sensors, job->bmc_turns->refused_record_ms);
     if (job->unwanted != NULL && hv->is_local_libvirt)
-        delete_copies(job->unwanted);
+        hv->ops->delete_copies(job->unwanted);
     firewall_keep(hv->firewall);
     int rc = hv->ops->observe(hv, &ret->detail, &ret->clock, &ret->err);
     if (rc == 0 && hv->is_local_libvirt)

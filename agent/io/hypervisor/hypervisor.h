@@ -93,6 +93,8 @@ struct hypervisor_ops {
     /* HV_ADMIT, HV_MIGRATE, HV_TUNE and HV_ABORT in the mode MIGRATE_PREPARE. May be NULL. */
     int (*prepare_copy)(struct hypervisor *hv, enum hv_kind kind, const struct hv_move *move,
                         const Skein__VmDetail *vm, struct hv_stats *ret, struct err *err);
+    /* Deletes these kept copies. Only for a hypervisor with is_local_libvirt. */
+    void (*delete_copies)(const Skein__UnwantedCopies *unwanted);
     int (*tidy)(struct hypervisor *hv, const char *uuid, struct err *err);
     int (*resume)(struct hypervisor *hv, const char *uuid, struct err *err);
     int (*shutdown)(struct hypervisor *hv, const struct hv_move *move, struct err *err);

@@ -9,6 +9,7 @@
 #include "agent/io/libvirt/migration/handover.h"
 #include "agent/io/libvirt/observe/observer.h"
 #include "agent/io/libvirt/storage/disks_proof.h"
+#include "agent/io/libvirt/storage/kept_space.h"
 #include "agent/io/libvirt/vm/definition.h"
 #include "proto/base/clock.h"
 #include "proto/base/format.h"
@@ -622,6 +623,7 @@ const struct hypervisor_ops hypervisor_libvirt_ops = {
     .postcopy = libvirt_postcopy,
     .abort = libvirt_abort,
     .prepare_copy = libvirt_prepare_copy,
+    .delete_copies = kept_space_delete_unwanted,
     .tidy = libvirt_tidy,
     .transfer = libvirt_transfer,
     .prove = libvirt_prove,

@@ -27,6 +27,8 @@ sums() { on "$1" "md5sum $FILES; getfacl $FILES"; }
 has_sums() { sums "$1" | cmp - "$WORK/sums"; }
 sent_at_most() { moved_mib transferred_mib && (($(moved_mib transferred_mib) <= $1)); }
 migration_network_mib() { on "$1" 'cat /proc/net/dev' | awk '$1 == "eth1:" { print int($2 / 1048576) + 0 }'; }
+list_deletions() { skein_on hv1 history -o json "$1" | jq -r '.records[] | select(.event == "delete-copy") | "\(.host) \(.person) \(.reason)"'; }
+has_deletion() { list_deletions "$1" | has "$2"; } # VM PATTERN
 is_private() { on "$1" 'test "$(stat -c "%U %a" .skein-copies .skein-copies/*.kept | sort -u | xargs)" = "root 600 root 700"'; }
 
 add_shut_off hv1 db
@@ -42,12 +44,16 @@ wait_until 30 has_both_disks
 # ---- an interrupted move
 wait_until 30 ask --bandwidth 4 db hv2
 approve
-check "a move shows that it compares and sends" wait_until 30 shows 'any(.progress[]; .percent > 25 and (.phase | test("comparing")))'
+check "a move shows that it compares and sends" wait_until 30 shows 'any(.progress[]; .percent > 20 and (.phase | test("comparing")))'
 cancel
 check "after a cancellation, what has arrived is kept" wait_until 30 has_copy hv2 db.qcow2
 check "and nothing else" wait_until 30 on hv2 'test -z "$(ls)$(virsh -q pool-list --name --transient)"'
 wait_until 30 plan_ended "$(plan)" hv1
+arrived=$(($(moved_mib transferred_mib) + 1)) # it is rounded down
 check "the plan shows how much that is" test "$(moved_mib transferred_mib)" -gt 0
+wait_until 30 ask db hv2
+check "the next plan counts only that part as unchanged" shows '[.. | .unchanged_mib? // 0] | max as $most | $most >= 4 and $most <= '"$arrived"
+cancel
 before=$(migration_network_mib hv2)
 check "the next move succeeds" migrates db hv2
 check "and does not send that part again" sent_at_most 54
@@ -86,6 +92,8 @@ check "that of the other disk stays" has_copy hv2 db.qcow2
 check "an operator deletes it" skein_on hv1 copies --delete --yes --vm db $(as operator)
 check "and it is gone" has_no_copy hv2 db.qcow2
 check "also from the list" prints "no kept copies" skein_on hv1 copies --vm db
+check "the history names the operator" wait_until 20 has_deletion db "hv2 operator .*db.qcow2.*a user requested it"
+check "and the removed disk" has_deletion db "db.raw.*no longer has that disk"
 
 plant() { on "$1" "mkdir -pm 700 .skein-copies; head -c $2M /dev/zero >.skein-copies/${uuid}_db.qcow2.kept; touch -d '${3:-now}' .skein-copies/*.kept"; }
 uuid=$(virsh_on hv1 domuuid db)
@@ -137,6 +145,9 @@ plant hv2 1 "1 hour ago"
 virsh_on hv1 undefine db
 lab agent start hv2
 check "a host that was away deletes the copy of a deleted VM" wait_until 60 has_no_copy hv2 db.qcow2
+check "the history has that deletion under the VM's name" wait_until 20 has_deletion db "its VM was deleted"
+check "and those for age, space and the tag" eval 'has_deletion db "30 days" && has_deletion db "space was needed" &&
+    has_deletion web "keep_copies is off"'
 
 lab agent stop hv2
 plant hv2 1

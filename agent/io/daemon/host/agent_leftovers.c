@@ -48,6 +48,7 @@ static int start(struct agent *a, const Skein__ApiCall *call, struct err *err)
     if (strcmp(r.runs_on, conf->host) != 0)
         memcpy(job.move.to, r.runs_on, sizeof job.move.to);
     memcpy(job.move.left, r.path, sizeof job.move.left);
+    memcpy(job.move.released_by, r.person, sizeof job.move.released_by);
     hv_job_attach_signed_command(&job, &call->body, clock_wall());
     a->release.command = r;
     record(a, "leftover.released", NULL);

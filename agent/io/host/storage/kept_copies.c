@@ -9,6 +9,8 @@
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
+#include "agent/io/host/storage/kept_deletions.h"
+#include "proto/base/clock.h"
 #include "proto/base/fd.h"
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
@@ -232,6 +234,12 @@ static int copy_access(int from, int to)
     return fchown(to, st.st_uid, st.st_gid);
 }
 
+static void discard(const char *path, const char *reason)
+{
+    kept_copies_delete(path, &(struct kept_deletion){.reason = reason, .waits = true},
+                       &(struct err){0});
+}
+
 void kept_copies_take(const char *disk, const char *uuid)
 {
     struct stat st;
@@ -241,19 +249,19 @@ void kept_copies_take(const char *disk, const char *uuid)
         return;
     /* A backup tool may have linked the file, and its other name must not change. */
     if (!S_ISREG(st.st_mode) || st.st_nlink != 1 || disable(path) < 0) {
-        unlink(path);
+        discard(path, "a move could not use it");
         return;
     }
     _cleanup_(closep) int empty = open(disk, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
     _cleanup_(closep) int kept = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (copy_access(empty, kept) < 0 || rename(path, disk) < 0)
-        unlink(path);
+        discard(path, "a move could not use it");
 }
 
 void kept_copies_forget(const char *disk, const char *uuid)
 {
     _cleanup_(freep) char *path = kept_copies_format_path(disk, uuid, SUFFIX);
-    unlink(path);
+    discard(path, "a move sent the whole disk");
 }
 
 /* ---- deleting ---- */
@@ -276,16 +284,22 @@ static void close_in_background(int fd)
         close_file(arg);
 }
 
-int kept_copies_delete(const char *path, bool waits, struct err *err)
+int kept_copies_delete(const char *path, const struct kept_deletion *how, struct err *err)
 {
-    if (!kept_copies_has_path(path))
+    struct kept_copy copy = {0};
+    struct stat st;
+    if (!parse_path(path, &copy))
         return err_set(err, ERR_INVALID, "%s is not a kept copy", path);
-    int fd = waits ? -1 : open(path, O_PATH | O_CLOEXEC | O_NOFOLLOW);
+    if (lstat(path, &st) == 0)
+        copy.bytes = (uint64_t)st.st_blocks * S_BLKSIZE;
+    int fd = how->waits ? -1 : open(path, O_PATH | O_CLOEXEC | O_NOFOLLOW);
     int error = unlink(path) < 0 ? errno : 0;
     if (fd >= 0)
         close_in_background(fd);
     if (error != 0 && error != ENOENT)
         return err_set(err, ERR_IO, "cannot delete %s: %s", path, strerror(error));
+    if (error == 0)
+        kept_deletions_add(&copy, how, clock_wall());
     return error == 0;
 }
 

@@ -60,9 +60,16 @@ uint64_t kept_copies_measure(const char *disk, const char *uuid);
 void kept_copies_take(const char *disk, const char *uuid);
 /* Deletes the VM's kept copy of this disk, if there is one. */
 void kept_copies_forget(const char *disk, const char *uuid);
-/* Deletes a kept copy, and refuses any other path. Returns 1, or 0 if it was gone already. Unless
- * `waits` is set, the file system frees the space in the background. */
-int kept_copies_delete(const char *path, bool waits, struct err *err);
+
+struct kept_deletion {
+    const char *reason; /* continues the word "because" */
+    const char *person; /* who has requested it, or NULL */
+    bool waits;         /* otherwise, the file system frees the space in the background */
+};
+
+/* Deletes a kept copy, and notes that for the history (kept_deletions.h). Refuses any other path.
+ * Returns 1, or 0 if it was gone already. */
+int kept_copies_delete(const char *path, const struct kept_deletion *how, struct err *err);
 /* Deletes the private directory in this directory, with all copies and unfinished transfers.
  * Returns 1, or 0 if there is none. */
 int kept_copies_delete_all(const char *directory, struct err *err);

@@ -56,9 +56,8 @@ uint64_t kept_space_count_mib(const struct host_pools *pools, const struct host_
 static bool delete_copy(const struct kept_copy *copy, const char *why)
 {
     struct err err;
-    int rc = kept_copies_delete(copy->path, true, &err);
-    if (rc > 0)
-        log_info("deleted the kept copy of %s, because %s", copy->disk, why);
+    const struct kept_deletion how = {.reason = why, .waits = true};
+    int rc = kept_copies_delete(copy->path, &how, &err);
     if (rc < 0)
         log_warn("%s", err.msg);
     return rc > 0;
@@ -83,8 +82,19 @@ void kept_space_make_room(const struct host_pools *pools, const struct host_pool
             return;
         if (text_is(arriving, c->uuid) || !is_on(pool->xml.path, c->device))
             continue;
-        if (delete_copy(c, "its space is needed"))
+        if (delete_copy(c, "its space was needed"))
             bytes += c->bytes;
+    }
+}
+
+void kept_space_delete_unwanted(const Skein__UnwantedCopies *unwanted)
+{
+    for (size_t i = 0; i < unwanted->n_copies; i++) {
+        struct err err;
+        const Skein__KeptCopy *copy = unwanted->copies[i];
+        const struct kept_deletion how = {.reason = or_empty(copy->reason)};
+        if (kept_copies_delete(or_empty(copy->path), &how, &err) < 0)
+            log_warn("%s", err.msg);
     }
 }
 

@@ -17,6 +17,9 @@ uint64_t kept_space_count_mib(const struct host_pools *pools, const struct host_
 void kept_space_make_room(const struct host_pools *pools, const struct host_pool *pool,
                           uint64_t free_mib, const char *arriving);
 
+/* Deletes the copies that the leader has named (agent/core/storage/unwanted_copies.h). */
+void kept_space_delete_unwanted(const Skein__UnwantedCopies *unwanted);
+
 /* Deletes the copies that are too old, or whose space the VMs may soon need, and lists the others.
  */
 void kept_space_scan(const struct host_pools *pools, const Skein__HostDetail *detail,

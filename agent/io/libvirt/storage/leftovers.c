@@ -14,6 +14,7 @@
 #include "agent/io/host/storage/files.h"
 #include "agent/io/host/storage/image.h"
 #include "agent/io/host/storage/kept_copies.h"
+#include "agent/io/host/storage/kept_deletions.h"
 #include "agent/io/host/storage/mounts.h"
 #include "agent/io/libvirt/host/pool_list.h"
 #include "agent/io/libvirt/host/pool_refresh.h"
@@ -616,6 +617,7 @@ void leftovers_report(const struct host_pools *pools, const struct leftovers_cac
     leftovers_offer_directories(pools, cap);
     report_hung_storage(cap);
     kept_disks_offer(cap);
+    kept_deletions_report(clock_wall(), cap);
 }
 
 void leftovers_cache_done(struct leftovers_cache *cache)

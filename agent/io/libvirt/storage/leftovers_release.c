@@ -108,8 +108,10 @@ int leftovers_release(struct libvirt *lv, virConnectPtr conn, const struct hv_mo
 {
     _cleanup_(host_pools_done) struct host_pools pools = {0};
     struct file_record record;
-    if (kept_copies_has_path(move->left))
-        return MIN(kept_copies_delete(move->left, false, err), 0);
+    if (kept_copies_has_path(move->left)) {
+        const struct kept_deletion how = {"a user requested it", .person = move->released_by};
+        return MIN(kept_copies_delete(move->left, &how, err), 0);
+    }
     if (find_record(move, &record, err) < 0 || check_copy(lv, conn, move->to, &record, err) < 0 ||
         host_pools_read(conn, &pools, err) < 0 || leftovers_lock(err) < 0)
         return -(int)err->code;

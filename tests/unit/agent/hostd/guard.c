@@ -383,7 +383,11 @@ static void commands_allow_only_what_they_name(void **state _unused_)
     assert_ok(RUN_SIGNED(shutdown, .kind = HV_SHUTDOWN), &err);
     refused(RUN_SIGNED(release, .kind = HV_DISK_TIDY, .move.released = 7, .move.left = "/b"),
             ERR_DENIED, "another file");
-    assert_ok(RUN_SIGNED(release, .kind = HV_DISK_TIDY, .move.released = 7, .move.left = "/a"),
+    refused(RUN_SIGNED(release, .kind = HV_DISK_TIDY, .move.released = 7, .move.left = "/a",
+                       .move.released_by = "bert"),
+            ERR_DENIED, "another user");
+    assert_ok(RUN_SIGNED(release, .kind = HV_DISK_TIDY, .move.released = 7, .move.left = "/a",
+                         .move.released_by = "ada"),
               &err);
     wall = NOW + 2 * HOUR;
     refused(RUN_SIGNED(shutdown, .kind = HV_SHUTDOWN), ERR_EXPIRED, "expired");

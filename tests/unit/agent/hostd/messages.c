@@ -108,6 +108,7 @@ static struct hv_job full_job(unsigned number)
                                   .sources = "192.0.2.1",
                                   .copy = "copy",
                                   .left = "/not\nUTF-8\xff",
+                                  .released_by = "anna",
                                   .released = number == HOSTD_OP(RELEASE_FILE)},
                          .mac = "52:54:00:12:34:56",
                          .vm = codec_new_message(&skein__vm_detail__descriptor),

@@ -62,6 +62,55 @@ static void a_manual_migration_is_recorded_once(void **state)
     assert_string_equal(json_string_value(json_object_get(vm, "previous_host")), "hv2");
 }
 
+/* Returns the number of records after the leader has received these deletions from hv2. */
+static size_t report_deletions(struct world *w, Skein__DeletedCopy **copies, size_t n)
+{
+    Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
+    Skein__HostCapability capability = SKEIN__HOST_CAPABILITY__INIT;
+    Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
+    Skein__TimelineRecord *const *records;
+    summary.host = capability.host = (char *)"hv2";
+    CODEC_SET(&capability, speaks, VIEW_SPEAKS);
+    capability.deleted_copies = copies;
+    capability.n_deleted_copies = n;
+    detail.summary = &summary;
+    detail.capability = &capability;
+    view_detail(w->voters[w->leader].view, &detail,
+                (struct moment){.mono = w->now, .wall = wall(w)}, true);
+    world_run(w, 5000);
+    return timeline_records(state_timeline(leaders_state(w)), &records);
+}
+
+static void a_deleted_copy_is_recorded_once(void **state _unused_)
+{
+    WITH_WORLD(1);
+    Skein__TimelineRecord *const *records;
+    Skein__DeletedCopy old = SKEIN__DELETED_COPY__INIT;
+    w.views_frozen = true;
+    CODEC_SET(&old, at_ms, (uint64_t)wall(&w));
+    CODEC_SET(&old, size_mib, 2048);
+    old.uuid = (char *)UUID;
+    old.name = (char *)"db.raw";
+    old.reason = (char *)"its space was needed";
+    Skein__DeletedCopy requested = old, *copies[] = {&old, &requested};
+    requested.at_ms -= 60000; /* the host's clock was corrected */
+    requested.person = (char *)"anna";
+
+    assert_int_equal(report_deletions(&w, copies, 1), 1);
+    restart_voter(&w, w.leader);
+    elect(&w, w.leader);
+    assert_int_equal(report_deletions(&w, copies, 1), 1);
+    assert_int_equal(report_deletions(&w, copies, 2), 2);
+    assert_int_equal(report_deletions(&w, copies + 1, 1), 2);
+
+    timeline_records(state_timeline(leaders_state(&w)), &records);
+    assert_string_equal(records[0]->event, "delete-copy");
+    assert_string_equal(records[0]->host, "hv2");
+    assert_string_equal(records[0]->cause, "cleanup");
+    assert_non_null(strstr(records[0]->reason, "(2048 MiB) deleted, because its space"));
+    assert_string_equal(records[1]->person, "anna");
+}
+
 /* Returns the only migration that is new for the archive, without its document. */
 static struct archive_event collect_migration(struct world *w, struct archive_collector *collector,
                                               size_t n_events)
@@ -138,6 +187,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_manual_migration_is_recorded_once),
+        cmocka_unit_test(a_deleted_copy_is_recorded_once),
         cmocka_unit_test(a_migration_outlives_its_plan),
         cmocka_unit_test(the_oldest_records_are_dropped),
     };

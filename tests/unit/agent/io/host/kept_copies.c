@@ -6,9 +6,10 @@
 #include <unistd.h>
 #include <zstd.h>
 
-#include "agent/io/host/storage/kept_copies.h"
+#include "agent/io/host/storage/kept_deletions.h"
 #include "agent/io/host/storage/patch_receiver.h"
 #include "agent/io/host/storage/patch_target.h"
+#include "proto/base/clock.h"
 #include "proto/base/fd.h"
 
 #define UUID "00000000-0000-4000-8000-000000000001"
@@ -75,17 +76,51 @@ static void linked_file_is_never_changed(void **state _unused_)
     run("test ! -s disk && cmp original link && rm link");
 }
 
+static const struct kept_deletion by_anna = {"a user requested it", "anna", .waits = true};
+
 static void only_kept_copies_are_deleted(void **state _unused_)
 {
     struct err err;
     _cleanup_(freep) char *kept = xasprintf("%s/" KEPT, directory);
     _cleanup_(freep) char *beside = xasprintf("%s/" UUID "_disk.kept", directory);
     run("touch disk " KEPT " " UUID "_disk.kept");
-    assert_int_equal(kept_copies_delete(disk, true, &err), -ERR_INVALID);
-    assert_int_equal(kept_copies_delete(beside, true, &err), -ERR_INVALID);
-    assert_int_equal(kept_copies_delete(kept, true, &err), 1);
-    assert_int_equal(kept_copies_delete(kept, true, &err), 0);
+    assert_int_equal(kept_copies_delete(disk, &by_anna, &err), -ERR_INVALID);
+    assert_int_equal(kept_copies_delete(beside, &by_anna, &err), -ERR_INVALID);
+    assert_int_equal(kept_copies_delete(kept, &by_anna, &err), 1);
+    assert_int_equal(kept_copies_delete(kept, &by_anna, &err), 0);
     run("test -e disk && test ! -e " KEPT);
+}
+
+static Skein__HostCapability *report_deletions(msec wall)
+{
+    Skein__HostCapability *cap = codec_new_message(&skein__host_capability__descriptor);
+    kept_deletions_report(wall, cap);
+    return cap;
+}
+
+static void deletions_are_reported_for_an_hour(void **state _unused_)
+{
+    struct err err;
+    _cleanup_(freep) char *kept = xasprintf("%s/" KEPT, directory);
+    skein__host_capability__free_unpacked(report_deletions(clock_wall() + 3700000), NULL);
+    run("head -c 2M /dev/urandom >" KEPT);
+    assert_int_equal(kept_copies_delete(kept, &by_anna, &err), 1);
+    kept_copies_forget(disk, UUID); /* there is none */
+    run("touch " KEPT);
+    kept_copies_forget(disk, UUID);
+
+    Skein__HostCapability *cap = report_deletions(clock_wall());
+    assert_int_equal(cap->n_deleted_copies, 2);
+    const Skein__DeletedCopy *first = cap->deleted_copies[0], *second = cap->deleted_copies[1];
+    assert_string_equal(first->name, "disk");
+    assert_string_equal(first->person, "anna");
+    assert_in_range(first->size_mib, 2, 3);
+    assert_null(second->person);
+    assert_true(second->at_ms > first->at_ms);
+    skein__host_capability__free_unpacked(cap, NULL);
+    cap = report_deletions(clock_wall() + 3700000);
+    assert_int_equal(cap->n_deleted_copies, 0);
+    skein__host_capability__free_unpacked(cap, NULL);
 }
 
 static void all_copies_go_and_nothing_else(void **state _unused_)
@@ -263,7 +298,7 @@ static void prepared_copy_is_never_an_image(void **state _unused_)
 
     /* The receiver must close a copy whose space is needed. */
     _cleanup_(freep) char *kept = xasprintf("%s/" KEPT, directory);
-    assert_int_equal(kept_copies_delete(kept, true, &err), 1);
+    assert_int_equal(kept_copies_delete(kept, &by_anna, &err), 1);
     while (patch_receiver_poll(kept, &err) == 0)
         usleep(1000);
     assert_string_equal(err.msg, "was deleted");
@@ -301,6 +336,7 @@ int main(void)
         cmocka_unit_test(unfinished_copy_occupies_only_what_has_arrived),
         cmocka_unit_test(linked_file_is_never_changed),
         cmocka_unit_test(only_kept_copies_are_deleted),
+        cmocka_unit_test(deletions_are_reported_for_an_hour),
         cmocka_unit_test(all_copies_go_and_nothing_else),
         cmocka_unit_test(checksum_follows_every_patch),
         cmocka_unit_test(checksums_depend_on_the_key_and_on_every_block),
