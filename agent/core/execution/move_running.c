@@ -269,6 +269,8 @@ bool move_running_hv(struct exec *e, struct action *a, struct step *s,
             if (a->progress.copy_stage == COPY_STAGE(WRITTEN))
                 snprintf(phase, sizeof phase, "verifying the copies");
             action_progress(e, a, s, phase);
+            if (a->progress.copy_stage == COPY_STAGE(WRITTEN) && a->state == EXEC_RUNNING)
+                proof_watch(a, s); /* the migration waits for that proof */
         }
     } else if (a->abort_job != 0 && a->abort_job == result->job) {
         a->abort_job = 0;

@@ -4,6 +4,7 @@
  * long a loss can go unnoticed there. */
 #define WRITING_PERIOD 250
 #define WRITTEN_PERIOD 100
+#define ENDING_PERIOD 50 /* shorter than a tick, so that no tick is skipped */
 
 static void ask(struct action *a, struct step *s, Skein__CopyStage stage, msec period)
 {
@@ -49,7 +50,7 @@ msec proof_choose_poll_period(const struct hv_progress *p)
         return EXEC_PROGRESS_EVERY;
     double mib_per_ms = (double)p->checked_bytes / (1 << 20) / (double)(p->elapsed_ms + 1);
     bool ends_soon = (double)p->remaining_mib < mib_per_ms * EXEC_PROGRESS_EVERY;
-    return ends_soon ? WRITTEN_PERIOD : EXEC_PROGRESS_EVERY;
+    return ends_soon ? ENDING_PERIOD : EXEC_PROGRESS_EVERY;
 }
 
 void proof_watch(struct action *a, struct step *s)

@@ -181,6 +181,12 @@ static int flush_cache(const struct patch_target *t, struct range r, struct err 
     return 0;
 }
 
+/* Scattered blocks arrive sooner if the disk gets all requests at once. */
+static void prefetch(const struct patch_target *t, struct range r)
+{
+    posix_fadvise(t->fd, (off_t)r.offset, (off_t)(r.end - r.offset), POSIX_FADV_WILLNEED);
+}
+
 int patch_target_read_back(struct patch_target *t, struct err *err)
 {
     if (t->n_written == 0)
@@ -188,6 +194,8 @@ int patch_target_read_back(struct patch_target *t, struct err *err)
     const struct range *first = t->written, *last = &t->written[t->n_written - 1];
     if (flush_cache(t, (struct range){first->offset, last->end}, err) < 0)
         return -(int)err->code;
+    for (const struct range *w = first; w <= last; w++)
+        prefetch(t, *w);
     for (const struct range *w = first; w <= last; w++)
         for (uint64_t at = w->offset; at < w->end; at += STEP_BYTES) {
             struct range step = {at, MIN(at + STEP_BYTES, w->end)};
@@ -219,12 +227,21 @@ int patch_target_read_ahead(struct patch_target *t, struct err *err)
     return 1;
 }
 
+static struct range locate_sample(const struct patch_target *t, unsigned i)
+{
+    uint64_t offset = patch_locate_sample(t->size, i);
+    return (struct range){offset, MIN(offset + CHECKSUM_BLOCK_BYTES, t->size)};
+}
+
 static int take_samples(const struct patch_target *t, struct err *err)
 {
-    for (unsigned i = 0; i < PATCH_SAMPLES && t->size > 0; i++) {
-        uint64_t offset = patch_locate_sample(t->size, i);
-        struct range block = {offset, MIN(offset + CHECKSUM_BLOCK_BYTES, t->size)};
-        if (sum_up(t, block, PATCH_SAMPLES_OFFSET + (uint64_t)i * HASH_SIZE, err) < 0)
+    if (t->size == 0)
+        return 0;
+    for (unsigned i = 0; i < PATCH_SAMPLES; i++)
+        prefetch(t, locate_sample(t, i));
+    for (unsigned i = 0; i < PATCH_SAMPLES; i++) {
+        uint64_t position = PATCH_SAMPLES_OFFSET + (uint64_t)i * HASH_SIZE;
+        if (sum_up(t, locate_sample(t, i), position, err) < 0)
             return -(int)err->code;
     }
     return 0;

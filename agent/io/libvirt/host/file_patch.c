@@ -453,6 +453,10 @@ static bool take_sum(const struct checksum_block *block, void *ret)
 
 static int take_samples(const struct pass *s, uint8_t (*ret)[HASH_SIZE], struct err *err)
 {
+    /* The disk gets all requests at once. O_DIRECT would not use their results. */
+    for (unsigned i = 0; i < PATCH_SAMPLES && !s->patch->is_direct; i++)
+        posix_fadvise(s->fd, (off_t)patch_locate_sample(s->size, i), CHECKSUM_BLOCK_BYTES,
+                      POSIX_FADV_WILLNEED);
     for (unsigned i = 0; i < PATCH_SAMPLES; i++) {
         uint64_t offset = patch_locate_sample(s->size, i);
         uint64_t end = MIN(offset + CHECKSUM_BLOCK_BYTES, s->size);

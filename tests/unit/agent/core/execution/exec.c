@@ -371,7 +371,7 @@ static void end_of_a_comparison_is_polled_more_often(void **state _unused_)
                             .remaining_mib = 600};
     assert_int_equal(proof_choose_poll_period(&p), EXEC_PROGRESS_EVERY);
     p.remaining_mib = 400;
-    assert_int_equal(proof_choose_poll_period(&p), 100);
+    assert_int_equal(proof_choose_poll_period(&p), 50);
     p.copy_stage = COPY_STAGE(NONE); /* no proof follows a prepared copy */
     assert_int_equal(proof_choose_poll_period(&p), EXEC_PROGRESS_EVERY);
 }
