@@ -87,11 +87,12 @@ step_back() {
     check "and writes at most 5 %" test $((wrote_mib * 20)) -le "$DATA_MIB"
 }
 
+# The read drops its pages, because filling the page cache can take twice as long, which would raise the bound.
 read_files() { # HOST...: prints the time that these hosts need to read their files at once, with a cold cache
     local host began
     for host; do drop_cache "$host"; done
     began=$(now_ms)
-    for host; do on "$host" 'if [ -e db ]; then cat db; else cat .skein-copies/*.kept; fi >/dev/null' & done
+    for host; do on "$host" 'dd if="$(compgen -G db || echo .skein-copies/*.kept)" of=/dev/null bs=1M iflag=nocache status=none' & done
     wait
     echo $(($(now_ms) - began))
 }
