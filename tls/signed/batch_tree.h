@@ -1,7 +1,7 @@
 /* batch_tree.h - lets one signature cover several envelopes, each of which verifies alone. Pure.
  *
  * The payloads' digests are the leaves of a binary hash tree, which zeros fill to a power of two.
- * The signature is over {"count": N, "root": HEX}. Each envelope has its position in the member
+ * A key or a passkey signs {"count": N, "root": HEX}. Each envelope has its position in the member
  * "batch": {"index": I, "count": N, "path": [HEX, ...]}, where the path lists the siblings from the
  * leaf upwards. An envelope therefore reveals nothing of the others, which may contain secrets. */
 #ifndef SKEIN_TLS_SIGNED_BATCH_TREE_H

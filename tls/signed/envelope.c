@@ -122,7 +122,6 @@ static int parse_outer(const json_t *doc, struct parts *ret, struct err *err)
     if (json_unpack((json_t *)(uintptr_t)doc, "{s:s, s:o, s?s, s?s, s?o, s?o !}", "schema", &schema,
                     "payload", &ret->payload, "certificate", &ret->certificate, "signature",
                     &ret->signature, "passkey", &ret->passkey, "batch", &ret->batch) < 0 ||
-        (ret->batch != NULL && ret->passkey != NULL) ||
         (ret->certificate == NULL) != (ret->signature == NULL) ||
         (ret->certificate == NULL) == (ret->passkey == NULL))
         return err_set(err, ERR_INVALID,
@@ -243,6 +242,22 @@ static int check_batch_signature(const struct parts *parts, const char *digest,
     return 0;
 }
 
+/* A passkey signs the payload's digest, or that of the root if the command is part of a batch. */
+static int get_challenge(const struct parts *parts, const char *digest, uint8_t ret[HASH_SIZE],
+                         struct err *err)
+{
+    _cleanup_json_ json_t *root = NULL;
+    char of_root[HASH_HEX_SIZE];
+    if (parts->batch != NULL) {
+        if (batch_tree_get_signed_document(digest, parts->batch, &root, err) < 0 ||
+            canon_digest(BATCH_SCHEMA, root, of_root, err) < 0)
+            return -(int)err->code;
+        digest = of_root;
+    }
+    REQUIRE(hash_from_hex(digest, ret));
+    return 0;
+}
+
 static int check_signer(const struct parts *parts, const struct roster *roster,
                         const struct anchor *people, const struct cluster *cluster, msec now,
                         struct verified_batch *known, struct envelope *e, struct err *err)
@@ -252,8 +267,8 @@ static int check_signer(const struct parts *parts, const struct roster *roster,
     int rc;
     if ((e->passkey = parts->passkey != NULL)) {
         uint8_t challenge[HASH_SIZE];
-        REQUIRE(hash_from_hex(e->digest, challenge));
-        if ((rc = roster_judge_passkey(roster, people, parts->passkey, challenge, &person, e->key,
+        if ((rc = get_challenge(parts, e->digest, challenge, err)) < 0 ||
+            (rc = roster_judge_passkey(roster, people, parts->passkey, challenge, &person, e->key,
                                        err)) < 0)
             return rc;
         return admit(person, e);

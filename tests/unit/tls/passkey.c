@@ -3,6 +3,7 @@
 #include "tests/unit/tls/tls_fixture.h"
 
 #include "proto/canon.h"
+#include "tls/signed/batch_tree.h"
 #include "tls/signed/envelope.h"
 #include "tls/signed/passkey.h"
 
@@ -262,6 +263,53 @@ static void a_passkey_signs_a_command(void **state _unused_)
     court_done(&c);
 }
 
+/* Verifies the approval of a plan at this position of a batch, which `passkey` has signed. */
+static int verify_part(const struct court *c, const char *plan, json_t *position, json_t *passkey,
+                       struct err *err)
+{
+    _cleanup_(envelope_done) struct envelope e = {0};
+    _cleanup_(freep) char *alone = envelope_of(c, plan, plan);
+    _cleanup_json_ json_t *doc = json_loads(alone, 0, NULL);
+    json_object_set(doc, "batch", position);
+    json_object_set(doc, "passkey", passkey); /* NULL leaves the signature of the command alone */
+    _cleanup_(freep) char *text = json_dumps(doc, JSON_COMPACT);
+    return verify(c, text, &e, err);
+}
+
+static void a_passkey_signs_a_batch(void **state _unused_)
+{
+    static const char *const plans[] = {"p1", "p2"};
+    struct court c;
+    struct err err = {0};
+    char digest[HASH_HEX_SIZE];
+    uint8_t hash[HASH_SIZE];
+    _cleanup_json_ json_t *digests = json_array(), *root = NULL;
+    court_init(&c);
+    for (size_t i = 0; i < ARRAY_SIZE(plans); i++) {
+        _cleanup_(freep) char *text = envelope_of(&c, plans[i], plans[i]);
+        _cleanup_json_ json_t *doc = json_loads(text, 0, NULL);
+        assert_ok(canon_digest(ENVELOPE_SCHEMA, json_object_get(doc, "payload"), digest, &err),
+                  &err);
+        json_array_append_new(digests, json_string(digest));
+    }
+    _cleanup_json_ json_t *positions = batch_tree_list_positions(digests);
+    json_t *first = json_array_get(positions, 0), *second = json_array_get(positions, 1);
+    assert_ok(batch_tree_get_signed_document(digest, second, &root, &err), &err);
+    assert_ok(canon_digest(BATCH_SCHEMA, root, digest, &err), &err);
+    assert_true(hash_from_hex(digest, hash));
+    struct ceremony ceremony = good;
+    ceremony.challenge = hash;
+    _cleanup_json_ json_t *passkey = assert_by(c.key, &ceremony);
+
+    assert_ok(verify_part(&c, "p1", first, passkey, &err), &err);
+    assert_ok(verify_part(&c, "p2", second, passkey, &err), &err);
+    assert_int_equal(verify_part(&c, "p3", second, passkey, &err), -ERR_UNAUTHENTICATED);
+    assert_int_equal(verify_part(&c, "p1", second, passkey, &err), -ERR_UNAUTHENTICATED);
+    assert_int_equal(verify_part(&c, "p1", NULL, passkey, &err), -ERR_UNAUTHENTICATED);
+    assert_int_equal(verify_part(&c, "p1", first, NULL, &err), -ERR_UNAUTHENTICATED);
+    court_done(&c);
+}
+
 static void a_revoked_certificate_stops_passkeys_too(void **state _unused_)
 {
     struct court c;
@@ -304,6 +352,7 @@ int main(void)
         cmocka_unit_test(what_is_wrong_is_refused),
         cmocka_unit_test(pages_belong_to_their_domain),
         cmocka_unit_test(a_passkey_signs_a_command),
+        cmocka_unit_test(a_passkey_signs_a_batch),
         cmocka_unit_test(a_revoked_certificate_stops_passkeys_too),
         cmocka_unit_test(passkeys_go_with_their_person),
     };
