@@ -285,11 +285,10 @@ static void apply_batch(struct node *node, struct step *s, const struct event *e
     Skein__Entry entry = *event->entry;
     struct event part = *event;
     REQUIRE(batch_read(put.envelope.data, put.envelope.len, &batch, &(struct err){0}) == 0);
-    put.has_source = false;
     entry.envelope = &put;
     part.entry = &entry;
     for (size_t i = 0; i < batch.n; i++) {
-        put.envelope = batch.envelopes[i];
+        batch_put_part(&batch, i, &put);
         applied(node, s, &part);
     }
 }

@@ -15,6 +15,7 @@
 
 struct batch {
     ProtobufCBinaryData envelopes[BATCH_COMMANDS_MAX]; /* owned */
+    json_t *sources[BATCH_COMMANDS_MAX];               /* owned; of policy versions, or NULL */
     char plans[BATCH_COMMANDS_MAX][PLAN_ID_SIZE];      /* the plan that each command names, or "" */
     size_t n;
     bool changes_ha;
@@ -29,6 +30,8 @@ int batch_refuse_single_part(const uint8_t *envelope, size_t len, struct err *er
  * be zeroed, and needs batch_done() also after an error. */
 int batch_read(const uint8_t *list, size_t len, struct batch *ret, struct err *err);
 void batch_done(struct batch *batch);
+/* Gives `put` one part of the batch, which it borrows. */
+void batch_put_part(const struct batch *batch, size_t index, Skein__EnvelopePut *put);
 
 int batch_check_version(const struct state *st, struct err *err);
 /* Returns the refusal of the first command that would fail at the time of the current entry. */

@@ -100,10 +100,14 @@ static bool is_secret(const char *key, const char *text)
            (strstr(text, "://") != NULL && strpbrk(text, "@?") != NULL);
 }
 
+const char *changes_hide_secret(const char *key, const char *text)
+{
+    return text != NULL && is_secret(key, text) ? HIDDEN : text;
+}
+
 static const char *shown_value(const json_t *values, const char *key)
 {
-    const char *text = json_string_value(json_object_get(values, key));
-    return text != NULL && is_secret(key, text) ? HIDDEN : text;
+    return changes_hide_secret(key, json_string_value(json_object_get(values, key)));
 }
 
 json_t *changes_compare(const json_t *before, const json_t *after)

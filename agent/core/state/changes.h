@@ -13,6 +13,9 @@ json_t *changes_read_values(const struct state *st, const struct trust_command *
  * {SUBJECT: {KEY: [OLD, NEW]}}. SUBJECT is a tag's host or VM, and "" for all other values. */
 json_t *changes_compare(const json_t *before, const json_t *after);
 
+/* Returns the text, which may be NULL, or a placeholder if it can be a secret. */
+const char *changes_hide_secret(const char *key, const char *text);
+
 /* Adds one subject's differences to the record. */
 void changes_add_to_record(const json_t *differences, Skein__TimelineRecord *record);
 

@@ -12,6 +12,7 @@
 #include "agent/core/state/revision.h"
 #include "agent/core/state/scheduled_drains.h"
 #include "agent/core/state/state_priv.h"
+#include "agent/core/state/trial.h"
 #include "proto/base/shell.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
@@ -667,8 +668,8 @@ typedef int apply_function(struct state *st, const struct trust_command *c,
 #define APPLY(family, rows, admit, apply) [family] = (apply),
 static apply_function *const apply_functions[] = {COMMAND_FAMILIES(APPLY)};
 
-static int apply_command(struct state *st, const struct trust_command *c,
-                         const Skein__EnvelopePut *put, struct err *err)
+int state_apply_command(struct state *st, const struct trust_command *c,
+                        const Skein__EnvelopePut *put, struct err *err)
 {
     enum command_family family;
     if (command_find_definition_by_type(command_type(c), &family) == NULL ||
@@ -704,7 +705,7 @@ int state_apply_envelope(struct state *st, const Skein__EnvelopePut *put, struct
     set_text(st->last.who, sizeof st->last.who, c.person);
     replay_list_expire(st);
     _cleanup_json_ json_t *before = st->is_trial ? NULL : changes_read_values(st, &c);
-    int rc = apply_command(st, &c, put, err);
+    int rc = state_apply_command(st, &c, put, err);
     if (rc != 0)
         return rc;
     replay_list_add(st, &c);

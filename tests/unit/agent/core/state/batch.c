@@ -107,6 +107,38 @@ static void a_missing_plan_refuses_orders_and_requests_too(void **unused _unused
     assert_false(admin_drains(state_admin(f.st), "hv1"));
 }
 
+static void a_policy_source_stands_beside_its_command(void **unused _unused_)
+{
+    static const char source[] = "return 1";
+    char digest[HASH_HEX_SIZE];
+    WITH_STATE;
+    test_set_cluster_version(f.st, CLUSTER_VERSION_0_8);
+    library_digest(source, strlen(source), digest);
+    _cleanup_json_ json_t *parts =
+        sign_all(&f, json_pack("[o, {s:s, s:s, s:s, s:s}]", add_rule(0), "type", "policy-switch",
+                               "policy", "night", "to", "on", "digest", digest));
+    assert_true(try_parts(&f, json_incref(parts)) < 0);
+    json_put_string(json_array_get(parts, 1), "source", "return 2");
+    assert_err(try_parts(&f, json_incref(parts)), &f.err, ERR_INVALID, "does not match");
+    json_put_string(json_array_get(parts, 1), "source", source);
+    assert_ok(try_parts(&f, json_incref(parts)), &f.err);
+}
+
+static void the_parts_share_one_passkey_signature(void **unused _unused_)
+{
+    WITH_STATE;
+    test_set_cluster_version(f.st, CLUSTER_VERSION_0_8);
+    _cleanup_json_ json_t *parts = sign_all(&f, add_rules());
+    JSON_EACH (part, parts) {
+        json_object_del(part, "signature");
+        json_object_del(part, "certificate");
+        json_put_string(part, "passkey", "one");
+    }
+    assert_ok(try_parts(&f, json_incref(parts)), &f.err);
+    json_put_string(json_array_get(parts, 1), "passkey", "another");
+    assert_err(try_parts(&f, json_incref(parts)), &f.err, ERR_INVALID, "the same signature");
+}
+
 static void only_a_whole_batch_is_accepted(void **unused _unused_)
 {
     WITH_STATE;
@@ -144,6 +176,8 @@ int main(void)
         cmocka_unit_test(each_command_sees_the_earlier_ones),
         cmocka_unit_test(the_trial_knows_high_availability),
         cmocka_unit_test(a_missing_plan_refuses_orders_and_requests_too),
+        cmocka_unit_test(a_policy_source_stands_beside_its_command),
+        cmocka_unit_test(the_parts_share_one_passkey_signature),
         cmocka_unit_test(only_a_whole_batch_is_accepted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
