@@ -19,6 +19,7 @@
 #include "agent/core/api/selection.h"
 #include "agent/core/api/site_waves.h"
 #include "agent/core/api/timeline.h"
+#include "agent/core/api/undo_preview.h"
 #include "agent/core/api/why.h"
 #include "agent/core/api/why_vm.h"
 #include "agent/core/plan/plan.h"
@@ -74,6 +75,7 @@ static const struct route {
     {"GET", "/v1/bmcs", PLANNER, .get = api_show_bmcs},
     {"GET", "/v1/power", PLANNER, .show = api_show_power, .reads_fleet = true},
     {"POST", "/v1/power/preview", PLANNER, .post = api_preview_power_saving},
+    {"POST", "/v1/undo/preview", HERE, .post = api_preview_undo},
     {"GET", "/v1/maintenance", PLANNER, .get = api_show_maintenance},
     {"GET", "/v1/progress", PLANNER, .show = api_show_progress},
     {"GET", "/v1/roll", PLANNER, .get = api_show_roll},

@@ -325,7 +325,8 @@ static int admit_cluster(const struct api_context *c, const struct trust_command
     struct cluster_command command;
     if (cluster_command_parse(t, &command, err) < 0)
         return -(int)err->code;
-    if (command.verb == CLUSTER_RESTORE && api_leads(c) &&
+    /* Any user can ask for a preview, which therefore unpacks no backup. */
+    if (command.verb == CLUSTER_RESTORE && api_leads(c) && !call->is_check &&
         backup_check_cluster_version(c->state, &command, err) < 0)
         return -(int)err->code;
     if (command.verb == CLUSTER_BACKUP && api_leads(c)) {

@@ -2,7 +2,9 @@
 
 #include <stdio.h>
 
+#include "agent/core/api/command_effects.h"
 #include "agent/core/api/command_warnings.h"
+#include "agent/core/api/listing.h"
 #include "agent/core/api/restart_risk.h"
 #include "agent/core/api/warnings.h"
 #include "agent/core/orders/command_schema.h"
@@ -13,6 +15,7 @@
 #include "agent/core/state/policy_level.h"
 #include "agent/core/state/revision.h"
 #include "agent/core/state/scheduled_drains.h"
+#include "agent/core/state/trial.h"
 #include "planner/core/model/tag_values.h"
 #include "proto/base/quantity.h"
 #include "proto/canon.h"
@@ -279,6 +282,37 @@ static int check_rollback(const struct api_context *c, const json_t *moves, stru
     return 0;
 }
 
+/* The file's host decides when the command is signed. It also knows which processes use a file. */
+static int check_file_exists(const struct api_context *c, const json_t *command, struct err *err)
+{
+    const struct view_host *host = view_find(c->view, text_of(command, "host"));
+    const Skein__HostCapability *cap = host != NULL ? host->capability : NULL;
+    const char *file = text_of(command, "path");
+    if (cap == NULL || !view_reachable(host))
+        return err_set(err, ERR_UNAVAILABLE, "%s is unreachable; try: skein status",
+                       text_of(command, "host"));
+    if (FIND_POINTER_BY_TEXT(cap->kept_copies, cap->n_kept_copies, path, file) == NULL &&
+        FIND_POINTER_BY_TEXT(cap->leftovers, cap->n_leftovers, path, file) == NULL)
+        return err_set(err, ERR_NOT_FOUND, "%s has no leftover file %s; try: skein leftovers",
+                       host->name, file);
+    return 0;
+}
+
+/* One agent executes such a command, so the voters have nothing to check. */
+static int check_shell_command(const struct api_context *c, const struct trust_command *t,
+                               struct err *err)
+{
+    char reason[COMMAND_REASON_MAX];
+    struct leftover_release release;
+    if (!text_is(command_type(t), "leftover-release"))
+        return command_validate(t, FAMILY_SHELL, reason, err) < 0 ? -(int)err->code : 0;
+    if (leftover_release_read(t, text_of(t->command, "host"), &release, err) < 0)
+        return -(int)err->code;
+    return check_file_exists(c, t->command, err);
+}
+
+/* The roles are only claimed. Admitting a command has no side effect, and its errors reveal nothing
+ * that a viewer cannot read. */
 static int check(const struct api_context *c, const struct trust_command *t, struct call *call,
                  struct err *err)
 {
@@ -286,11 +320,8 @@ static int check(const struct api_context *c, const struct trust_command *t, str
     if (command_schema_check(t->command, err) < 0)
         return -(int)err->code;
     const struct command_row *row = command_find_definition_by_type(command_type(t), &family);
-    /* The roles are only claimed. Admitting a command of the other families has no side effect,
-     * and its errors reveal nothing that a viewer cannot read. */
-    if (family == FAMILY_TOKENS || family == FAMILY_CLUSTER || family == FAMILY_SHELL)
-        return err_set(err, ERR_INVALID, "a command of the \"type\" \"%s\" cannot be checked",
-                       row->type);
+    if (family == FAMILY_SHELL)
+        return check_shell_command(c, t, err);
     if (json_at(t->command, "source") == NULL &&
         json_dumpb(t->command, NULL, 0, JSON_COMPACT) > COMMAND_ENVELOPE_MAX)
         return err_set(err, ERR_LIMIT, "the command is larger than %u bytes", COMMAND_ENVELOPE_MAX);
@@ -319,22 +350,6 @@ static void answer_with_restart_risks(struct api *api _unused_, struct api_conte
     api_answer(c, caller, 200, json_incref(response));
 }
 
-/* Takes response. The restarts depend on all commands that are applied together. */
-static void answer(struct api *api, struct api_context *c, const struct caller *caller,
-                   const json_t *request, json_t *response)
-{
-    _cleanup_json_ json_t *alone = json_pack("[O]", json_at(request, "command"));
-    const json_t *batch = json_at(request, "batch");
-    json_t *change = restart_risk_describe_commands(c, batch != NULL ? batch : alone, true);
-    if (change == NULL)
-        api_answer(c, caller, 200, response);
-    else
-        restart_risk_judge(api, c, caller, change,
-                           json_pack("{s:o, s:b}", "response", response, "force",
-                                     json_path_is_true(request, "command.force")),
-                           answer_with_restart_risks);
-}
-
 static int check_batch(const json_t *batch, struct err *err)
 {
     if (batch != NULL && !json_is_array(batch))
@@ -342,6 +357,79 @@ static int check_batch(const json_t *batch, struct err *err)
     JSON_EACH (command, batch)
         if (command_schema_check(command, err) < 0)
             return err_wrap(err, "batch");
+    return 0;
+}
+
+/* The result borrows its command from the request. */
+static struct trust_command claim_command(const struct api_context *c, const json_t *request)
+{
+    struct trust_command t = {.roles = read_roles(json_at(request, "user")),
+                              .issued_at = c->step->now.wall,
+                              .expires_at = TIME_MAX,
+                              .command = json_at(request, "command")};
+    snprintf(t.person, sizeof t.person, "%s", text_or(request, "user.name", "the user"));
+    /* No signed command has these. */
+    memset(t.key, '0', sizeof t.key - 1);
+    memset(t.nonce, '0', sizeof t.nonce - 1);
+    memset(t.digest, '0', sizeof t.digest - 1);
+    return t;
+}
+
+/* The present state does not show whether a command succeeds after other ones. */
+static bool follows_other_commands(const json_t *request)
+{
+    const json_t *command = json_at(request, "command"), *batch = json_at(request, "batch");
+    if (restart_risk_is_removal(command))
+        return true;
+    return batch != NULL && !json_equal(json_array_get(batch, 0), command);
+}
+
+/* Describes the admitted command of r->facts, or returns the refusal of the voters. */
+static int show_preview(const struct api_context *c, const struct api_request *r, json_t **ret,
+                        struct err *err)
+{
+    const struct trust_command t = claim_command(c, r->facts);
+    const json_t *source = text_at(r->facts, "source") != NULL ? json_at(r->facts, "source") : NULL;
+    msec now = c->step->now.wall;
+    enum command_effect effect = effect_of(c, &t);
+    if (effect == COMMAND_UNCHANGED) {
+        *ret = json_pack("{s:b, s:[], s:[]}", "changed", false, "effects", "warnings");
+    } else {
+        if (!follows_other_commands(r->facts) &&
+            trial_check_command(c->state, &t, source, now, err) < 0)
+            return -(int)err->code;
+        *ret =
+            json_pack("{s:o?, s:o, s:o}", "changed", effect == COMMAND_CHANGES ? json_true() : NULL,
+                      "effects", command_list_effects(c, t.command, source), "warnings",
+                      command_list_warnings(c, &t));
+    }
+    json_object_set_new(*ret, "expected", revision_of_subject(c->state, t.command, now));
+    return 0;
+}
+
+/* The restarts depend on all commands that are applied together. */
+static int answer(struct api *api, struct api_context *c, const struct caller *caller,
+                  const struct api_request *r, struct err *err)
+{
+    const json_t *command = json_at(r->facts, "command"), *batch = json_at(r->facts, "batch");
+    _cleanup_json_ json_t *alone = json_pack("[O]", command);
+    _cleanup_json_ json_t *change =
+        restart_risk_describe_commands(c, batch != NULL ? batch : alone, true);
+    json_t *response = NULL;
+    if (change == NULL && trial_needs_inventory(command)) {
+        if (api->n_listings >= API_LISTINGS_MAX)
+            return api_repeat_soon(api, c, caller, r, err);
+        api_start_listing(api, c, caller, r, NULL, show_preview);
+    } else if (show_preview(c, r, &response, err) < 0) {
+        return -(int)err->code;
+    } else if (change == NULL) {
+        api_answer(c, caller, 200, response);
+    } else {
+        restart_risk_judge(api, c, caller, TAKE_PTR(change),
+                           json_pack("{s:o, s:b}", "response", response, "force",
+                                     json_path_is_true(command, "force")),
+                           answer_with_restart_risks);
+    }
     return 0;
 }
 
@@ -356,11 +444,7 @@ int api_check_command(struct api *api, struct api_context *c, const struct calle
         return api_hand_on(api, c, caller, r, false, err);
     if (canon_parse((const char *)r->body, r->body_len, "request", &request, err) < 0)
         return -(int)err->code;
-    struct trust_command t = {.roles = read_roles(json_at(request, "user")),
-                              .issued_at = c->step->now.wall,
-                              .expires_at = TIME_MAX,
-                              .command = json_at(request, "command")};
-    snprintf(t.person, sizeof t.person, "%s", text_or(request, "user.name", "the user"));
+    const struct trust_command t = claim_command(c, request);
     struct call call = {.caller = *caller};
     if (check(c, &t, &call, err) < 0 || check_batch(json_at(request, "batch"), err) < 0) {
         if (call.must_wait)
@@ -368,14 +452,9 @@ int api_check_command(struct api *api, struct api_context *c, const struct calle
         api_answer_status(c, caller, api_status_of_command(err), err);
         return 0;
     }
-    enum command_effect effect = effect_of(c, &t);
-    json_t *changed =
-        effect == COMMAND_DEPENDS_ON_VALUES ? json_null() : json_boolean(effect == COMMAND_CHANGES);
-    answer(api, c, caller, request,
-           json_pack("{s:o, s:o, s:o}", "changed", changed, "warnings",
-                     effect == COMMAND_UNCHANGED ? json_array() : command_list_warnings(c, &t),
-                     "expected", revision_of_subject(c->state, t.command, c->step->now.wall)));
-    return 0;
+    struct api_request admitted = *r;
+    admitted.facts = request;
+    return answer(api, c, caller, &admitted, err);
 }
 
 json_t *api_list_commands(const struct api_context *c _unused_)

@@ -1,6 +1,5 @@
-/* command_check.h - POST /v1/commands/check: the leader checks an unsigned command, and reports
- * whether it would change anything, with warnings and the revision of its subject. Nothing is
- * stored or recorded. */
+/* command_check.h - POST /v1/commands/check: the leader checks an unsigned command, and reports its
+ * effects and warnings, and the revision of its subject. Nothing is stored or recorded. */
 #ifndef SKEIN_AGENT_CORE_API_COMMAND_CHECK_H
 #define SKEIN_AGENT_CORE_API_COMMAND_CHECK_H
 

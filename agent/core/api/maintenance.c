@@ -1,5 +1,6 @@
 /* maintenance.c - shows the hosts in maintenance, and the progress of their drains. */
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/power.h"
 #include "agent/core/api/progress.h"
 #include "agent/core/fleet/occupancy.h"
 #include "agent/core/fleet/reports.h"
@@ -247,6 +248,7 @@ static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
     json_object_set_new(o, "moving", json_integer((json_int_t)count_moving(c, r->host)));
     json_put_text(o, "awaited_voter", find_awaited_voter(c, r->host));
     json_object_set_new(o, "away", away_json(c, r));
+    json_put_flag(o, "wake_test_unfinished", api_wake_test_is_unfinished(c->state, r->host));
     json_object_set_new(o, "deadline", canon_time(r->has_deadline_ms ? r->deadline_ms : 0));
     json_object_set_new(o, "concurrency",
                         r->has_concurrency ? json_integer(r->concurrency) : json_null());

@@ -33,6 +33,7 @@
 #include "agent/core/state/backoff.h"
 #include "agent/core/state/cluster.h"
 #include "planner/core/model/blocker.h"
+#include "planner/core/quorum.h"
 #include "proto/base/format.h"
 #include "proto/base/version.h"
 #include "proto/canon.h"
@@ -145,6 +146,15 @@ static bool is_worked_on(const struct api_context *c, const char *name)
     if (step_votes(c->step->conf, c->step->conf->host) || host == NULL || host->summary == NULL)
         return false;
     return host->summary->state == SKEIN__HOST_STATE__HOST_MAINTENANCE;
+}
+
+/* Returns true if the voters have a quorum, which the next failure would cost. */
+static bool quorum_lacks_margin(const struct api_context *c)
+{
+    struct quorum_seats seats = {0};
+    seats.n[SEAT_UP] = quorum_count_reachable_voters(c->view, c->step->conf, c->step->now);
+    seats.n[SEAT_AWAY] = c->step->conf->n_voters - seats.n[SEAT_UP];
+    return quorum_judge(seats) == QUORUM_KEPT && !quorum_survives_failure(seats);
 }
 
 static json_t *voters_json(const struct api_context *c, json_t *health)
@@ -597,6 +607,7 @@ json_t *api_status(const struct api_context *c)
     if (conf->simulated)
         put_world(c, o);
     json_object_set_new(o, "voters", voters_json(c, health));
+    json_object_set_new(o, "quorum_lacks_margin", json_boolean(quorum_lacks_margin(c)));
     json_object_set_new(o, "versions", agent_versions_count(c->view));
     api_put_upgrade(c, o, health);
     put_hosts(c, o, health);
