@@ -24,7 +24,11 @@ page.on('dialog', (dialog) => {
   void (agrees ? dialog.accept() : dialog.dismiss())
 })
 let signatures = 0
-page.on('request', (request) => { signatures += request.url().endsWith('/console/sign') })
+let asked // the last request for a preview
+page.on('request', (request) => {
+  signatures += request.url().endsWith('/console/sign')
+  if (request.url().endsWith('/v1/commands/check')) asked = request.postDataJSON()
+})
 
 const button = (name, within = page.locator('main')) => within.getByRole('button', { name, exact: true })
 const level = (mode, within = page) => button(mode, within.getByRole('group', { name: 'State of thermal_relief' }))
@@ -84,7 +88,7 @@ await run({
     await go(page, '#/policy/thermal_relief')
     await page.click('.parameters summary')
     await page.fill('[name=limit]', '70')
-    const made = await act(button('Save the parameters'))
+    const made = await act(button('Save the parameters'), /accepted.*Set its parameter limit to 70/)
     say(made === 1 && policy().automation.level === 'auto' && policy().active.params.limit === 70, 'one signature changes a parameter, and the policy stays automatic')
     admin('policy', 'manual', 'thermal_relief')
     admin('policy', 'auto', 'thermal_relief')
@@ -160,6 +164,13 @@ await run({
     say(await button('Migrate to hv3 anyway').count() === 0, 'a hold does not hide a host’s own obstacle')
     say(/replaces the hold of db1 .*which bert set .*benchmark/.test(await decline(button('Hold'))), 'the console asks before it replaces a colleague’s hold')
     say(api('/v1/holds').holds[0].person === 'bert', 'and the hold stays')
+    const { command, ...fromCli } = JSON.parse(admin('vm', 'hold', '--dry-run', '--for', `${asked.command.seconds}s`, '-o', 'json', 'db1').replace(/^warning: .*/m, '')).previews[0]
+    const fromApi = JSON.parse(admin('api', 'POST', '/v1/commands/check', JSON.stringify({ command, user: asked.user })))
+    const listed = (text) => text.split('\n').filter((line) => line.startsWith('  - ')).map((line) => line.slice(4)).join('|')
+    const effects = fromApi.effects.map((one) => one.message).join('|')
+    say(/^Hold db1 for /.test(effects) && JSON.stringify(fromCli) === JSON.stringify(fromApi), 'the command line has the preview of the API', JSON.stringify(fromCli))
+    say(listed(admin('vm', 'hold', '--dry-run', '--for', `${command.seconds}s`, 'db1')) === effects, 'and prints its effects', effects)
+    say(listed(questions.at(-1)) === effects, 'and so does the page', questions.at(-1))
     admin('host', 'uncordon', 'hv3')
   },
   async tags() {

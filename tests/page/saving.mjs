@@ -1,6 +1,6 @@
 // Switches power saving on in the console, on the cluster of tests/e2e/console/46-power-saving.sh.
 import { execFileSync } from 'node:child_process'
-import { chosen, go, looks, open, run, say, shows } from './browser.mjs'
+import { authenticator, chosen, go, looks, open, run, say, shows } from './browser.mjs'
 
 const skein = (...words) => execFileSync(chosen('SKEIN'), words, { encoding: 'utf8', env: { ...process.env, SKEIN_SOCKET: chosen('SOCKET'), TZ: 'Asia/Tokyo' } })
 const api = (path) => JSON.parse(skein('api', 'GET', path))
@@ -10,6 +10,17 @@ page.on('dialog', (dialog) => void dialog.accept())
 const button = (name) => page.locator('main').getByRole('button', { name, exact: true })
 
 await run({
+  async passkey() {
+    await authenticator(page)
+    await page.click('text=Register a passkey')
+    await page.fill('input[name=name]', 'admin')
+    await page.click('form button')
+    execFileSync('bash', ['-c', 'add_passkey "$1"', '-', await page.textContent('#passkey')])
+    await go(page, '#/work')
+    await page.click('text=Sign in with a passkey')
+    await button('Switch power saving on …').waitFor()
+    say(true, 'the admin signs in with a passkey')
+  },
   async proposal() {
     await go(page, '#/work')
     const response = page.waitForResponse('**/v1/power/preview')
@@ -24,8 +35,11 @@ await run({
     say(printed.map((line) => line.slice(4)).join() === messages.join(), 'and so does the command line', printed.join())
     await looks(page, 'proposal')
 
+    const sent = []
+    page.on('request', (request) => { if (/\/(console\/sign|v1\/(commands|config|orders))$/.test(request.url()) && request.method() === 'POST') sent.push(new URL(request.url()).pathname) })
     await button('Make these changes').press('Enter')
     await shows(page, '#said', 'run the wake tests')
+    say(sent.join() === (process.env.PASSKEY ? '/v1/commands' : '/console/sign,/v1/commands'), 'one signature and one request apply the settings and the policy', sent.join())
     await shows(page, '#power', 'Drain hv5 for its test') // it no longer votes
     const { mode, active } = api('/v1/policies/night_consolidation')
     say(mode === 'auto' && active.params.zone === 'Asia/Tokyo', 'the policy is automatic')

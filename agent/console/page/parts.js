@@ -4,7 +4,7 @@ import { h, patch } from './dom.js'
 import { count, sentence, time, words } from './format.js'
 import { overheats } from './measures.js'
 import { needsRight } from './rights.js'
-import { seal } from './sign.js'
+import { seal, sealBatch } from './sign.js'
 
 /** @typedef {import('./dom.js').Child} Child @typedef {import('./types.js').View} View */
 
@@ -134,49 +134,78 @@ export async function attempt(event, work) {
 export const warningText = ({ message, remedy }) => `${sentence(message)}${remedy ? `; ${sentence(remedy)}` : ''}`
 
 /**
- * Gets the agent's preview of a command, and asks the user if it has warnings. Returns the command with the revision that the user has
- * seen, or null if it would change nothing.
- * @param {View} view @param {Record<string, unknown>} command @returns {Promise<Record<string, unknown> | null>}
+ * @typedef {{path: string, command: Record<string, unknown>, source?: string}} Step a command, with the text of the policy version that it names
+ * @typedef {Step & {effects: string[], warnings: import('./types.js').Warning[]}} Previewed
  */
-export async function previewed(view, command) {
-  /** @type {{changed?: boolean | null, warnings?: import('./types.js').Warning[], expected?: string | null, risks?: boolean}} */
-  const { changed, warnings = [], expected, risks } = await call('/v1/commands/check', { command, user: view.fleet.rights.user }).catch((error) => {
-    if (error.message.endsWith('cannot be checked')) return {}
+
+/**
+ * Gets the agent's preview of a command. Returns the command with the revision of that preview, or null if it would change nothing.
+ * @param {View} view @param {Step} step @returns {Promise<Previewed | null>}
+ */
+async function fetchPreview(view, step) {
+  const { command, source } = step
+  /** @type {{changed?: boolean | null, effects?: {message: string}[], warnings?: import('./types.js').Warning[], expected?: string | null, risks?: boolean}} */
+  const { changed, effects = [], warnings = [], expected, risks } = await call('/v1/commands/check', { command, source, user: view.fleet.rights.user }).catch((error) => {
+    if (error.message.endsWith('cannot be checked')) return {} // by a leader of 0.7.0
     if (error.code === 'CAPACITY' && !command.force && /^(rule-|config-set$)/.test(String(command.type))) return { risks: true }
     view.refresh() // a refusal often means that the page is out of date
     throw error
   })
-  if (risks) return previewed(view, { ...command, force: true }) // the refusal becomes a warning
+  if (risks) return fetchPreview(view, { ...step, command: { ...command, force: true } }) // the refusal becomes a warning
   if (changed === false) return null
-  const question = [...warnings.map((one) => `Warning: ${warningText(one)}.`), 'Sign it anyway?'].join('\n\n')
-  if (warnings.length > 0 && !confirm(question)) throw new Error('Nothing was signed.')
-  return { ...command, expected: expected ?? undefined }
+  return { ...step, command: { ...command, expected: expected ?? undefined }, effects: effects.map((one) => sentence(one.message)), warnings }
 }
 
 /**
- * Previews and signs a command, and hands it in. Returns the agent's response when the page shows the result, or null if there was
- * nothing to change.
- * @param {View} view @param {string} path @param {Record<string, unknown>} command @param {number} [lifetime] @param {string} [source] of the policy version that it names
+ * Previews the commands of one signature, and asks the user if there is a warning or a question. Returns those that change something.
+ * @param {View} view @param {Step[]} steps @param {string} [question]
  */
-export async function submit(view, path, command, lifetime, source) {
-  const checked = await previewed(view, command)
-  if (!checked) return null
-  if (view.session.signs === 'passkey') say('Waiting for your signature …')
-  const answer = await call(path, { ...await seal(checked, view.session, lifetime), source })
+async function previewAll(view, steps, question) {
+  const previews = (await Promise.all(steps.map((step) => fetchPreview(view, step)))).filter((one) => one !== null)
+  const changes = previews.flatMap((one) => one.effects).map((effect) => `\n  - ${effect}`).join('')
+  const warnings = previews.flatMap((one) => one.warnings).map((one) => `Warning: ${warningText(one)}.`)
+  const asks = previews.length > 0 && (warnings.length > 0 || question)
+  if (asks && !confirm([changes && `Changes:${changes}`, ...warnings, question ?? 'Sign it anyway?'].filter(Boolean).join('\n\n'))) throw new Error('Nothing was signed.')
+  return previews
+}
+
+/** For a command that is sent to several routes. @param {View} view @param {Record<string, unknown>} command */
+export const previewed = async (view, command) => (await previewAll(view, [{ path: '', command }]))[0]?.command ?? null
+
+/**
+ * Previews the commands, signs them once, and hands them in. The voters apply all or none. Returns the agent's response and the effects
+ * when the page shows the result, or null if there was nothing to change.
+ * @param {View} view @param {Step[]} steps @param {number} [lifetime] of a single command @param {string} [question]
+ */
+export async function submitAll(view, steps, lifetime, question) {
+  const previews = await previewAll(view, steps, question)
+  const [first] = previews
+  if (!first) return null
+  const effects = previews.flatMap((one) => one.effects)
+  if (view.session.signs === 'passkey') say(['Waiting for your signature …', ...effects].join(' '))
+  const answer = previews.length === 1 ? await call(first.path, { ...await seal(first.command, view.session, lifetime), source: first.source })
+    : await call('/v1/commands', (await sealBatch(previews.map((one) => one.command), view.session)).map((envelope, i) => ({ ...envelope, source: previews[i]?.source })))
   forget()
   await view.refresh()
-  return answer
+  return { answer, effects }
 }
 
 /**
- * The same, and opens the plan that the command creates. Returns the message for the user.
- * @param {View} view @param {string} path @param {Record<string, unknown>} command @param {number} [lifetime] @param {string} [source]
+ * The same for one command. Returns only the response.
+ * @param {View} view @param {string} path @param {Record<string, unknown>} command @param {number} [lifetime]
  */
-export async function signed(view, path, command, lifetime, source) {
+export const submit = async (view, path, command, lifetime) => (await submitAll(view, [{ path, command }], lifetime))?.answer ?? null
+
+/**
+ * The same, and opens the plan that the command creates. Returns the message for the user, with the effects.
+ * @param {View} view @param {string} path @param {Record<string, unknown>} command @param {number} [lifetime] @param {string} [source] @param {string} [question]
+ */
+export async function signed(view, path, command, lifetime, source, question) {
   say('Signing …')
-  const answer = await submit(view, path, command, lifetime, source)
-  if (answer?.request) location.hash = `#/plan/${answer.plan}`
-  return answer ? ACCEPTED : UNCHANGED
+  const result = await submitAll(view, [{ path, command, source }], lifetime, question)
+  if (!result) return UNCHANGED
+  if (result.answer?.request) location.hash = `#/plan/${result.answer.plan}`
+  return result.effects.length > 0 ? `${ACCEPTED} Changes: ${result.effects.join(' ')}` : ACCEPTED
 }
 
 /**
@@ -192,4 +221,4 @@ export function actionButton(label, key, work, question, attributes = {}) {
 
 /** @param {View} view @param {string} label @param {string} path @param {{type: string} & Record<string, unknown>} command @param {string} [question] @param {number} [lifetime] */
 export const orderButton = (view, label, path, command, question, lifetime) =>
-  actionButton(label, `${command.type} ${JSON.stringify(command)}`, () => signed(view, path, command, lifetime), question, needsRight(view, command.type))
+  actionButton(label, `${command.type} ${JSON.stringify(command)}`, () => signed(view, path, command, lifetime, undefined, question), undefined, needsRight(view, command.type))

@@ -23,13 +23,21 @@ export const readPolicy = async (name) => (await call('/v1/policies')).policies.
 const versionRequest = (policy, digest, params) => ({ kind: 'version', policy, digest, params })
 
 /**
- * Signs the one command that gives a policy its level and its version. The agent refuses it if the policy is no longer as the page shows it.
- * @param {View} view @param {Shown} policy @param {string} level off, shadow, manual, on or auto @param {Version} [version] required for auto
+ * Returns the one command that gives a policy its level and its version. The agent refuses it if the policy is no longer as the page shows it.
+ * @param {Shown} policy @param {string} level off, shadow, manual, on or auto @param {Version} [version] required for auto
+ * @returns {import('./parts.js').Step}
  */
-function setLevel(view, { name, revision }, level, version) {
+function levelStep({ name, revision }, level, version) {
   const common = { policy: name, expected: revision ?? undefined }
-  if (level !== 'auto') return signed(view, '/v1/policies', { type: 'policy-switch', ...common, to: level, digest: version?.digest }, undefined, version?.source)
-  return signed(view, '/v1/orders', { type: 'order', ...common, name, policy_digest: version?.digest, until_revoked: true, activate: true, ...version?.limits }, undefined, version?.source)
+  const source = version?.source
+  if (level !== 'auto') return { path: '/v1/policies', command: { type: 'policy-switch', ...common, to: level, digest: version?.digest }, source }
+  return { path: '/v1/orders', command: { type: 'order', ...common, name, policy_digest: version?.digest, until_revoked: true, activate: true, ...version?.limits }, source }
+}
+
+/** @param {View} view @param {Shown} policy @param {string} level @param {Version} [version] */
+function setLevel(view, policy, level, version) {
+  const { path, command, source } = levelStep(policy, level, version)
+  return signed(view, path, command, undefined, source)
 }
 
 /** The active version stays. A trial in shadow mode is activated only if there is no other. @param {View} view @param {Shown} policy @param {string} mode */
@@ -40,10 +48,10 @@ export async function setMode(view, policy, mode) {
   return setLevel(view, policy, mode, await call('/v1/previews', versionRequest(policy.name, stored?.digest, {})))
 }
 
-/** Like setMode() for the level auto, with changed parameters. @param {View} view @param {Shown} policy @param {Record<string, unknown>} params */
-export async function makeAutomatic(view, policy, params) {
+/** Returns the command for the level auto, with changed parameters. @param {Shown} policy @param {Record<string, unknown>} params */
+export async function automaticStep(policy, params) {
   const stored = policy.active ?? policy.shadow ?? policy.retired
-  return setLevel(view, policy, 'auto', await call('/v1/previews', versionRequest(policy.name, stored?.digest, params)))
+  return levelStep(policy, 'auto', await call('/v1/previews', versionRequest(policy.name, stored?.digest, params)))
 }
 
 /** A time-limited standing order cannot be carried over to another version. @param {Shown} policy */

@@ -3,8 +3,8 @@ import { agentTime, call, callBehind } from './api.js'
 import { h } from './dom.js'
 import { sentence, time } from './format.js'
 import { field, form } from './forms.js'
-import { ACCEPTED, actionButton, badge, card, pageButton, signed, submit, unready, withPlans } from './parts.js'
-import { makeAutomatic } from './policy.js'
+import { ACCEPTED, actionButton, badge, card, pageButton, signed, submitAll, unready, withPlans } from './parts.js'
+import { automaticStep } from './policy.js'
 import { needsRole } from './rights.js'
 
 /**
@@ -41,10 +41,8 @@ async function propose(view, policy, request) {
 
 /** The policy puts no host into standby before its wake test, so the tests can follow later. @param {View} view @param {NonNullable<typeof shown>} seen */
 async function apply(view, { request, proposal, policy }) {
-  const stored = proposal.settings_command && await submit(view, '/v1/config', proposal.settings_command)
-  await makeAutomatic(view, policy, { ...request.params, ...proposal.added_params }).catch((/** @type {Error} */ error) => {
-    throw stored ? new Error(`The settings are stored, but the policy is unchanged. ${sentence(error.message)}`) : error
-  })
+  const settings = proposal.settings_command ? [{ path: '/v1/config', command: proposal.settings_command }] : []
+  await submitAll(view, [...settings, await automaticStep(policy, { ...request.params, ...proposal.added_params })])
   shown = null
   view.redraw()
   return proposal.wake_tests > 0 ? `${ACCEPTED} Next, run the wake tests in the table "BMC and wake test".` : ACCEPTED

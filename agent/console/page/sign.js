@@ -3,7 +3,7 @@
  * address a passkey does, and both hypervisors verify its signature themselves (tls/signed/passkey.h).
  */
 import { agentTime, call, Refused } from './api.js'
-import { canonical, digest } from './canon.js'
+import { canonical, digest, hex } from './canon.js'
 
 /**
  * @typedef {object} Session
@@ -21,6 +21,8 @@ import { canonical, digest } from './canon.js'
  */
 
 const ENVELOPE = 'skein.envelope/1'
+const BATCH = 'skein.batch/1'
+const BATCH_NODE = 'skein.batch-node/1'
 const SESSION = 'skein.session/1'
 const NEVER = '9999-12-31T23:59:59Z'
 export const HOUR = 3_600_000
@@ -79,17 +81,52 @@ export async function signIn() {
 /** @param {number} at */
 const seconds = (at) => new Date(at).toISOString().replace(/\.\d+Z$/, 'Z')
 
-/** @param {Record<string, unknown>} command @param {Session} session @param {number} [lifetime] milliseconds for which it counts */
-export async function sealByPasskey(command, session, lifetime = HOUR) {
+/** @param {Record<string, unknown>} command @param {Session} session @param {number} lifetime */
+function payloadOf(command, session, lifetime) {
   const now = agentTime()
-  const payload = {
+  return {
     cluster: session.cluster_uuid,
-    nonce: [...crypto.getRandomValues(new Uint8Array(16))].map((byte) => byte.toString(16).padStart(2, '0')).join(''),
+    nonce: hex(crypto.getRandomValues(new Uint8Array(16))),
     issued_at: seconds(now),
     expires_at: command.until_revoked ? NEVER : seconds(now + lifetime),
     command: JSON.parse(canonical(command)),
   }
+}
+
+/** @param {Record<string, unknown>} command @param {Session} session @param {number} [lifetime] milliseconds for which it counts */
+export async function sealByPasskey(command, session, lifetime = HOUR) {
+  const payload = payloadOf(command, session, lifetime)
   return { schema: ENVELOPE, payload, passkey: await assertion(await digest(ENVELOPE, payload), session) }
+}
+
+/** Returns the hash tree of tls/signed/batch_tree.h. Node 1 is the root, and the children of node k are 2k and 2k + 1. @param {Uint8Array[]} leaves */
+async function hashTree(leaves) {
+  const width = 2 ** Math.ceil(Math.log2(leaves.length))
+  const nodes = Array.from({ length: 2 * width }, (_, k) => leaves[k - width] ?? new Uint8Array(32))
+  const domain = new TextEncoder().encode(`${BATCH_NODE}\0`)
+  for (let k = width - 1; k > 0; k--) {
+    const children = nodes.slice(2 * k, 2 * k + 2).flatMap((node) => [...node])
+    nodes[k] = new Uint8Array(await crypto.subtle.digest('SHA-256', new Uint8Array([...domain, ...children])))
+  }
+  return nodes.map(hex)
+}
+
+/** @param {Record<string, unknown>[]} commands @param {Session} session */
+async function sealBatchByPasskey(commands, session) {
+  const payloads = commands.map((command) => payloadOf(command, session, HOUR))
+  const nodes = await hashTree(await Promise.all(payloads.map((payload) => digest(ENVELOPE, payload))))
+  const count = payloads.length
+  const passkey = await assertion(await digest(BATCH, { count, root: nodes[1] }), session)
+  return payloads.map((payload, index) => {
+    const path = []
+    for (let k = nodes.length / 2 + index; k > 1; k >>= 1) path.push(nodes[k ^ 1])
+    return { schema: ENVELOPE, payload, passkey, batch: { index, count, path } }
+  })
+}
+
+/** Returns the envelopes of commands that share one signature. @param {Record<string, unknown>[]} commands @param {Session} session @returns {Promise<object[]>} */
+export function sealBatch(commands, session) {
+  return session.signs === 'key' ? call('/console/sign', commands) : sealBatchByPasskey(JSON.parse(JSON.stringify(commands)), session)
 }
 
 /**

@@ -11,6 +11,7 @@
 
 #include "agent/console/assets.h"
 #include "agent/ctl/certificates/cmd_cert.h"
+#include "agent/ctl/common/batch.h"
 #include "proto/base/fd.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
@@ -207,21 +208,25 @@ static enum MHD_Result say_session(struct console_server *s, struct MHD_Connecti
                                  "challenge", "", "key", new, "lifetime_ms", lifetime));
 }
 
+/* Signs a command, or a list of commands as a batch. */
 static enum MHD_Result sign(const struct console_server *s, struct MHD_Connection *c,
                             const struct buf *body)
 {
     _cleanup_(freep) char *envelope = NULL;
-    json_t *command = NULL;
+    _cleanup_json_ json_t *request = NULL, *steps = json_array();
     struct err err = {0};
-    int rc = canon_parse(body->data, body->len, "command", &command, &err);
+    int rc = canon_parse(body->data, body->len, "command", &request, &err);
     if (rc == 0 && s->user.signer == NULL) {
-        json_decref(command);
         rc = err_set(&err, ERR_DENIED, "skein console was started without --key");
+    } else if (rc == 0 && json_is_array(request)) {
+        JSON_EACH (command, request)
+            batch_add(steps, "", json_incref(command));
+        rc = sign_seal_batch(s->user.signer, steps, &envelope, &err);
     } else if (rc == 0) {
         /* The page passes the lifetime that the work needs beside the members of the command. */
-        msec needed = json_integer_value(json_object_get(command, "lifetime_ms"));
-        json_object_del(command, "lifetime_ms");
-        rc = sign_seal_for(s->user.signer, needed, command, &envelope, &err);
+        msec needed = json_integer_value(json_object_get(request, "lifetime_ms"));
+        json_object_del(request, "lifetime_ms");
+        rc = sign_seal_for(s->user.signer, needed, json_incref(request), &envelope, &err);
     }
     return rc < 0 ? answer_err(c, 400, &err)
                   : answer(c, 200, "application/json", envelope, strlen(envelope));

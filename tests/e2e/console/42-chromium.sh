@@ -11,3 +11,4 @@ set -eu
 
 every_task_in_both_widths
 check "the tasks with a passkey" env PASSKEY=1 "$E2E/console/40-daily.sh"
+check "power saving with a passkey" env PASSKEY=1 "$E2E/console/46-power-saving.sh"
