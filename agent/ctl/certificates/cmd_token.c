@@ -2,7 +2,6 @@
 #include <strings.h>
 #include <sys/random.h>
 
-#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/listing.h"
@@ -77,7 +76,7 @@ static void note_missing_approval(const struct cli *cli, const char *id)
 struct create_args {
     struct sign_args sign;
     const char *host, *role, *dns, *ip, *root;
-    bool replace, dry_run, ignored;
+    bool replace, ignored;
 };
 
 static int oldest(const char *path, char ret[HASH_HEX_SIZE], struct err *err)
@@ -150,7 +149,7 @@ static int create(const struct cli *cli, const struct create_args *a, struct err
     _cleanup_json_ json_t *answer = NULL;
     struct token token;
     int rc = token_new(a, &token, err);
-    if (rc < 0 || (!a->dry_run && (rc = sign_open(cli, &a->sign, &signer, err)) < 0))
+    if (rc < 0 || (rc = sign_open(cli, &a->sign, &signer, err)) < 0)
         return rc;
     char proof[HASH_HEX_SIZE];
     if ((rc = join_token_derive_proof(token.secret, proof, err)) < 0)
@@ -158,11 +157,6 @@ static int create(const struct cli *cli, const struct create_args *a, struct err
     json_t *command = command_of(a, proof);
     if (command == NULL)
         return err_set(err, ERR_INVALID, "--host, --role, --dns or --ip is not UTF-8");
-    if (a->dry_run) {
-        command_print_unsigned(command);
-        json_decref(command);
-        return 0;
-    }
     snprintf(token.cluster, sizeof token.cluster, "%s", sign_cluster(signer));
     if ((rc = sign_post(cli, signer, command, "/v1/tokens", &answer, err)) < 0)
         return rc;
@@ -192,7 +186,6 @@ static CLI_COMMAND(
            "the host root CA that the new host will trust; people.pem must be\n"
            "in the same directory (default: " ROOT_FILE ")"),
     SIGNING_OPTIONS(args.sign),
-    OPTION("--dry-run", args.dry_run, "show the command without signing or sending it"),
     OPTION("--protected", args.ignored, NULL), /* every token is protected */
     OPTION("--dns NAME", args.dns, NULL), OPTION("--ip ADDRESS", args.ip, NULL),
     EXAMPLES("  skein token create --host hv4 --dns hv4,hv4.lab --ip 10.77.0.4 --key anna.key\n"
@@ -200,7 +193,7 @@ static CLI_COMMAND(
 {
     int rc;
     args.sign.lifetime_max = 7 * 86400;
-    if ((!args.dry_run && (rc = sign_check(cli, &args.sign)) != 0))
+    if ((rc = sign_check(cli, &args.sign)) != 0)
         return rc;
     if (args.host == NULL)
         return cli_usage(cli, "--host is missing");

@@ -88,6 +88,8 @@ int batch_post(const struct cli *cli, const struct signer *signer, const json_t 
                struct err *err)
 {
     size_t total = json_array_size(steps);
+    if (total > 0 && sign_is_dry_run(signer))
+        return sign_seal_batch(signer, steps, NULL, err);
     size_t max = total > 1 && !cluster_is_upgrading(cli) ? BATCH_COMMANDS_MAX : 1;
     for (size_t sent = 0; sent < total;) {
         _cleanup_json_ json_t *part = take_steps(steps, sent, max);

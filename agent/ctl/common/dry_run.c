@@ -2,38 +2,30 @@
 
 #include "agent/ctl/common/command_check.h"
 #include "proto/canon.h"
-#include "proto/json_read.h"
 
 static bool has_ended;
 
-int dry_run_end(const struct cli *cli, const struct signer *signer, json_t *commands,
-                struct err *err)
+static int report(const struct cli *cli, const struct signer *signer, json_t *commands,
+                  json_t *source, json_t *result, struct err *err)
 {
-    _cleanup_json_ json_t *user = NULL, *previews = json_array();
-    bool has_key = sign_key_digest(signer)[0] != '\0';
-    if (has_key && command_check_find_user(cli, signer, &user, err) < 0)
+    _cleanup_json_ json_t *previews = NULL;
+    if (command_list_previews(cli, signer, commands, source, &previews, err) < 0)
         return -(int)err->code;
-    JSON_EACH (command, commands) {
-        json_t *preview = NULL;
-        if (command_check(cli, user, command, commands, &preview, err) < 0)
-            return -(int)err->code;
-        json_object_del(command, "source"); /* a policy's text is too long to print */
-        json_object_set(preview, "command", command);
-        json_array_append_new(previews, preview);
-    }
-
-    JSON_EACH (preview, previews) {
-        command_print_warnings(json_at(preview, "warnings"));
-        if (cli->format == CLI_JSON)
-            continue;
-        if (json_is_false(json_at(preview, "changed")))
-            puts("the command would change nothing");
-        else
-            command_print_unsigned(json_at(preview, "command"));
-    }
-    _cleanup_json_ json_t *result = json_pack("{s:b, s:O}", "dry_run", true, "previews", previews);
+    command_print_previews(cli->format == CLI_JSON ? NULL : stdout, previews);
+    json_object_update_new(result, json_pack("{s:b, s:O}", "dry_run", true, "previews", previews));
     if (cli->format == CLI_JSON)
         cli_print_json(result);
+    return 0;
+}
+
+int dry_run_end(const struct cli *cli, const struct signer *signer, json_t *commands,
+                json_t *source, struct err *err)
+{
+    _cleanup_json_ json_t *result = json_object();
+    if (report(cli, signer, commands, source, result, err) < 0)
+        return -(int)err->code;
+    if (cli->format != CLI_JSON)
+        puts("Nothing was changed.");
     has_ended = true;
     return err_set(err, ERR_CANCELLED, "this is a dry run");
 }
@@ -43,4 +35,14 @@ bool dry_run_take_success(const struct err *err)
     bool result = has_ended && err->code == ERR_CANCELLED;
     has_ended = false;
     return result;
+}
+
+int dry_run_report(const struct cli *cli, const struct sign_args *args, json_t *commands,
+                   json_t *forecast, struct err *err)
+{
+    _cleanup_json_ json_t *list = json_is_object(commands) ? json_pack("[o]", commands) : commands;
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    if (sign_open(cli, args, &signer, err) < 0)
+        return -(int)err->code;
+    return report(cli, signer, list, NULL, forecast, err);
 }

@@ -5,6 +5,7 @@
 
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli_context.h"
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/dry_run.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/lifetime.h"
@@ -229,6 +230,11 @@ const char *sign_key_digest(const struct signer *signer)
     return signer->key_digest;
 }
 
+bool sign_is_dry_run(const struct signer *signer)
+{
+    return signer->dry_run != NULL;
+}
+
 bool sign_may_ask(const struct signer *signer)
 {
     return signer->may_ask;
@@ -294,7 +300,7 @@ int sign_seal_for(const struct signer *signer, msec needed, json_t *command, cha
     add_reason(signer, command);
     if (signer->dry_run != NULL) {
         _cleanup_json_ json_t *commands = json_pack("[O?]", command);
-        return dry_run_end(signer->dry_run, signer, commands, err);
+        return dry_run_end(signer->dry_run, signer, commands, NULL, err);
     }
     return envelope_sign(command, signer->identity, &signer->cluster, args_now() - signer->backdate,
                          signer->backdate + sign_get_lifetime(signer, needed), nonce, ret, err);
@@ -305,17 +311,18 @@ int sign_seal_batch(const struct signer *signer, const json_t *steps, char **ret
     _cleanup_json_ json_t *commands = json_array();
     uint8_t nonces[BATCH_COMMANDS_MAX * ENVELOPE_NONCE_SIZE];
     msec lifetimes[BATCH_COMMANDS_MAX];
+    JSON_EACH (step, steps) {
+        add_reason(signer, json_at(step, "command"));
+        json_array_append(commands, json_at(step, "command"));
+    }
+    if (signer->dry_run != NULL)
+        return dry_run_end(signer->dry_run, signer, commands, NULL, err);
     if (json_array_size(steps) > BATCH_COMMANDS_MAX)
         return err_set(err, ERR_LIMIT, "a batch has at most %d commands", BATCH_COMMANDS_MAX);
     if (getrandom(nonces, sizeof nonces, 0) != (ssize_t)sizeof nonces)
         return err_set(err, ERR_IO, "cannot get random numbers: %m");
-    JSON_EACH_AT (i, step, steps) {
-        add_reason(signer, json_at(step, "command"));
-        json_array_append(commands, json_at(step, "command"));
+    JSON_EACH_AT (i, step, steps)
         lifetimes[i] = signer->backdate + sign_get_lifetime(signer, number_at(step, "needed_ms"));
-    }
-    if (signer->dry_run != NULL)
-        return dry_run_end(signer->dry_run, signer, commands, err);
     return envelope_sign_batch(commands, signer->identity, &signer->cluster,
                                args_now() - signer->backdate, lifetimes, nonces, ret, err);
 }
@@ -346,7 +353,8 @@ int sign_post_for(const struct cli *cli, const struct signer *signer, msec neede
     return rc < 0 ? rc : sign_post_signed_command(cli, path, envelope, ret, err);
 }
 
-void sign_print_conflict(const struct cli *cli, const struct err *err)
+/* With -o json, prints "changed": false for a command that the cluster's state has refused. */
+static void print_conflict(const struct cli *cli, const struct err *err)
 {
     if (cli->format != CLI_JSON || (err->code != ERR_EXISTS && err->code != ERR_CONFLICT))
         return;
@@ -364,9 +372,9 @@ int sign_command(const struct cli *cli, const struct sign_args *args, json_t *co
         json_decref(command);
         return rc;
     }
-    rc = sign_post(cli, signer, command, path, ret, err);
+    rc = command_post_if_changed(cli, signer, command, path, ret, err);
     if (rc < 0)
-        sign_print_conflict(cli, err);
+        print_conflict(cli, err);
     return rc;
 }
 

@@ -18,6 +18,10 @@ struct sign_args {
 /* The options (declare.h) of a command that signs. SIGNED_BY makes a key mandatory. A command that
  * signs only in some cases uses SIGNING_OPTIONS instead, and calls sign_check() itself. */
 #define SIGNING_OPTIONS(a)                                                                         \
+    OPTION("--dry-run", (a).dry_run, "show what would change, without signing anything"),          \
+        KEY_OPTIONS(a)
+/* For a command that describes its own --dry-run. */
+#define KEY_OPTIONS(a)                                                                             \
     OPTION("--key FILE", (a).key,                                                                  \
            "your private key: a PEM file or a pkcs11: URL (SKEIN_KEY;\n"                           \
            "default: the key of the current context)"),                                            \
@@ -30,10 +34,6 @@ struct sign_args {
                "how long your signature is valid, such as 30m (default: 1h,\n"                     \
                "or longer if the work or the command requires it)"),                               \
         OPTION_SHORT('y', "--yes", (a).yes, "do not ask for confirmation")
-/* For a command that changes nothing before its first signature, and signs only once. */
-#define DRY_RUN_OPTION(a)                                                                          \
-    OPTION("--dry-run", (a).dry_run,                                                               \
-           "show the command and the leader's preview, without signing it")
 #define SIGNED_BY(a) SIGNING_OPTIONS(a), CHECK_SIGNER(a)
 
 /* Takes the key, the certificate and the passphrase file from variables or from the context, if no
@@ -42,7 +42,7 @@ void sign_defaults(const struct cli *cli, struct sign_args *args);
 
 /* 0 when the options name a key and make sense; else the exit status 2, said. Call it first. */
 int sign_check(const struct cli *cli, struct sign_args *args);
-/* The same for a dry run, which needs no key. */
+/* The same without a key. */
 int sign_check_values(const struct cli *cli, const struct sign_args *args);
 
 /* Asks for confirmation, unless --yes was given. Returns 0 to continue, or the exit status. */
@@ -69,6 +69,7 @@ DEFINE_CLEANUP(struct signer, sign_close)
 const char *sign_name(const struct signer *signer);       /* as the certificate says it */
 const char *sign_key_digest(const struct signer *signer); /* as the roster has it */
 const char *sign_cluster(const struct signer *signer);    /* the name of the cluster it signs for */
+bool sign_is_dry_run(const struct signer *signer);
 /* Returns true if the user is at a terminal, and has not given --yes. */
 bool sign_may_ask(const struct signer *signer);
 
@@ -94,9 +95,7 @@ int sign_post_for(const struct cli *cli, const struct signer *signer, msec neede
 /* Prints the lifetime of an approval, and warns if the work is forecast to take longer. */
 void sign_print_lifetime(FILE *to, const struct signer *signer, msec needed, msec forecast);
 
-/* With -o json, prints "changed": false for a command that the cluster's state has refused. */
-void sign_print_conflict(const struct cli *cli, const struct err *err);
-/* sign_open and sign_post at once, for commands that sign one thing. Takes command. */
+/* Opens the key, and calls command_post_if_changed(). Takes command. */
 int sign_command(const struct cli *cli, const struct sign_args *args, json_t *command,
                  const char *path, json_t **ret, struct err *err);
 

@@ -77,6 +77,8 @@ CLI_COMMAND(
         return cli_usage(cli, "the method must be POST, or GET without a body");
     if (read_body(cli->n_operands == 3 ? cli->operands[2] : "-", &request, err) < 0)
         return cli_usage(cli, "%s", err->msg);
+    if (sign.dry_run && json_at(request, "type") == NULL)
+        return cli_usage(cli, "--dry-run requires a command, which has the member \"type\"");
     if (json_at(request, "type") == NULL)
         body = json_dumps(request, JSON_COMPACT | JSON_ENCODE_ANY);
     else if (sign_check(cli, &sign) != 0)

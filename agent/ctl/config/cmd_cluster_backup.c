@@ -2,6 +2,7 @@
 #include <sys/stat.h>
 
 #include "agent/ctl/common/declare.h"
+#include "agent/ctl/common/dry_run.h"
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/output.h"
 #include "agent/ctl/config/cmd_config_file.h"
@@ -122,30 +123,42 @@ CLI_COMMAND(
 
 struct restore_args {
     struct sign_args sign;
-    bool dry_run, replace, unverified, empty, force;
+    bool replace, unverified, empty, force;
 };
+
+/* Returns the commands that send the backup in parts. */
+static int list_parts(const struct cli *cli, const struct restore_args *a, const json_t *file,
+                      json_t *parts, struct err *err)
+{
+    _cleanup_json_ json_t *hosts = NULL, *names = json_array();
+    if (cli_call(cli, "/v1/hosts", NULL, &hosts, err) < 0)
+        return -(int)err->code;
+    JSON_EACH (host, json_at(hosts, "hosts"))
+        json_array_append(names, json_at(host, "name"));
+    _cleanup_(freep) char *text = json_dumps(file, JSON_COMPACT | JSON_ENSURE_ASCII);
+    for (size_t offset = 0, size = strlen(text); offset < size; offset += PART_BYTES)
+        json_array_append_new(
+            parts, json_pack("{s:s, s:s%, s:I, s:I, s:O, s:b, s:b}", "type", "cluster-restore",
+                             "source", text + offset, MIN(size - offset, (size_t)PART_BYTES),
+                             "offset", (json_int_t)offset, "size", (json_int_t)size, "hosts", names,
+                             "replace", a->replace, "unverified", a->unverified));
+    return 0;
+}
 
 static int upload(const struct cli *cli, const struct restore_args *a, const json_t *file,
                   json_t **ret, struct err *err)
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
-    _cleanup_json_ json_t *hosts = NULL, *names = json_array();
-    if (sign_open(cli, &a->sign, &signer, err) < 0 ||
-        cli_call(cli, "/v1/hosts", NULL, &hosts, err) < 0)
+    _cleanup_json_ json_t *parts = json_array();
+    if (sign_open(cli, &a->sign, &signer, err) < 0 || list_parts(cli, a, file, parts, err) < 0)
         return -(int)err->code;
-    JSON_EACH (host, json_at(hosts, "hosts"))
-        json_array_append(names, json_at(host, "name"));
-    _cleanup_(freep) char *text = json_dumps(file, JSON_COMPACT | JSON_ENSURE_ASCII);
-    for (size_t offset = 0, size = strlen(text); offset < size; offset += PART_BYTES) {
-        if (size > PART_BYTES)
-            fprintf(stderr, "sending the backup: %zu of %zu KiB\n", offset >> 10, size >> 10);
-        json_t *command =
-            json_pack("{s:s, s:s%, s:I, s:I, s:O, s:b, s:b}", "type", "cluster-restore", "source",
-                      text + offset, MIN(size - offset, (size_t)PART_BYTES), "offset",
-                      (json_int_t)offset, "size", (json_int_t)size, "hosts", names, "replace",
-                      a->replace, "unverified", a->unverified);
+    JSON_EACH (part, parts) {
+        if (json_array_size(parts) > 1)
+            fprintf(stderr, "sending the backup: %lld of %lld KiB\n",
+                    (long long)number_at(part, "offset") >> 10,
+                    (long long)number_at(part, "size") >> 10);
         json_decref(TAKE_PTR(*ret));
-        if (sign_post(cli, signer, command, CLUSTER_ROUTE, ret, err) < 0)
+        if (sign_post(cli, signer, json_incref(part), CLUSTER_ROUTE, ret, err) < 0)
             return -(int)err->code;
     }
     return 0;
@@ -187,8 +200,8 @@ CLI_COMMAND(
     "hosts return as cordoned. A protected VM that was running at the time of the backup and runs\n"
     "nowhere now is restarted only after every host has reported its VMs or is proven to be "
     "off.\n\n",
-    SIGNING_OPTIONS(a.sign),
-    OPTION("--dry-run", a.dry_run, "only describe the backup, and show what would change"),
+    KEY_OPTIONS(a.sign),
+    OPTION("--dry-run", a.sign.dry_run, "only describe the backup, and show what would change"),
     OPTION("--replace", a.replace, "overwrite the configuration of a cluster that has one"),
     OPTION("--force", a.force, "continue even if a host's shutdown then stops its VMs"),
     OPTION("--unverified", a.unverified,
@@ -200,11 +213,12 @@ CLI_COMMAND(
              "  skein cluster restore /srv/backup/skein.json\n"))
 {
     _cleanup_json_ json_t *file = NULL, *answer = NULL;
-    if (a.empty && (cli->n_operands > 0 || a.dry_run || a.replace || a.unverified))
+    if (a.empty && (cli->n_operands > 0 || a.replace || a.unverified))
         return cli_usage(cli, "--empty cannot be used with a backup or its options");
     if (!a.empty && cli->n_operands == 0)
         return cli_usage(cli, "FILE is missing; each voter has backups in /var/lib/skein-backups");
-    int rc = a.dry_run ? sign_check_values(cli, &a.sign) : sign_check(cli, &a.sign);
+    int rc =
+        a.sign.dry_run && !a.empty ? sign_check_values(cli, &a.sign) : sign_check(cli, &a.sign);
     if (rc != 0)
         return rc;
     if (a.empty)
@@ -223,13 +237,20 @@ CLI_COMMAND(
               "it yourself\n",
               stderr);
     _cleanup_json_ json_t *difference = NULL;
-    if (a.dry_run || a.replace)
+    if (a.sign.dry_run || a.replace)
         difference = config_show_restore_difference(cli, file, cli_text_stream(cli));
     if (a.replace && !a.force && check_drains(cli, difference, err) < 0)
         return cli_failed(err);
-    if (a.dry_run) {
-        json_object_update(json_at(file, "backup"), difference);
-        return cli_print_result(cli, json_at(file, "backup"), "Nothing was restored.\n");
+    if (a.sign.dry_run) {
+        /* A backup can also be described without a cluster. */
+        _cleanup_json_ json_t *parts = json_array(), *backup = json_copy(json_at(file, "backup"));
+        json_object_update(backup, difference);
+        if (difference == NULL || list_parts(cli, &a, file, parts, err) < 0)
+            return cli_print_result(cli, backup, "Nothing was restored.\n");
+        if (dry_run_report(cli, &a.sign, json_incref(json_array_get(parts, 0)), backup, err) < 0)
+            return cli_failed(err);
+        fputs("Nothing was restored.\n", cli_text_stream(cli));
+        return 0;
     }
     if ((rc = sign_prompt_for_confirmation(cli, &a.sign, "Restore this backup?")) != 0)
         return rc;

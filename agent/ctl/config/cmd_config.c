@@ -300,30 +300,22 @@ static int read_values(const struct cli *cli, bool dry_run, json_t *values, stru
     return 0;
 }
 
-/* A dry run reads no standard input, so the leader cannot check the value "-". */
-static int preview_change(const struct cli *cli, const struct sign_args *sign, json_t *values,
-                          struct err *err)
+/* Only the agent's shell knows the keys and their ranges. A dry run has not read the value "-". */
+static int check_values(const struct cli *cli, json_t *values, struct err *err)
 {
     _cleanup_json_ json_t *known = json_object(), *settings = NULL, *compared = NULL;
-    _cleanup_json_ json_t *command = json_pack("{s:s, s:O}", "type", "config-set", "values", known);
     JSON_EACH_MEMBER (key, value, values)
         if (!text_is(json_string_value(value), "-"))
             json_object_set(known, key, value);
-    if (json_object_size(known) > 0 && command_preview_for(cli, sign, command, err) < 0)
+    if (cli_call(cli, "/v1/config", NULL, &settings, err) < 0)
         return -(int)err->code;
-    /* Only the agent's shell knows the keys and their ranges. */
-    if (cli_call(cli, "/v1/config", NULL, &settings, err) < 0 ||
-        setting_compare(cli, settings, known, &compared, err) < 0)
-        return -(int)err->code;
-    json_object_update(known, values);
-    command_print_unsigned(command);
     storage_warn_if_copies_are_allowed(values);
-    return 0;
+    return setting_compare(cli, settings, known, &compared, err);
 }
 
 struct set_args {
     struct sign_args sign;
-    bool no_test, dry_run;
+    bool no_test;
 };
 
 static CLI_COMMAND(
@@ -338,20 +330,16 @@ static CLI_COMMAND(
     "slack:URL, teams:URL, mattermost:URL, ntfy:URL, mail:ADDRESS, or a URL that accepts JSON.\n"
     "A receiver is stored only if it accepts a test notification.\n\n",
     OPTION("--no-test", a.no_test, "store a receiver without sending a test notification"),
-    OPTION("--dry-run", a.dry_run, "show the command and the leader's preview, without signing it"),
-    SIGNING_OPTIONS(a.sign),
+    SIGNED_BY(a.sign),
     EXAMPLES("  skein config set notices.to slack:https://hooks.slack.com/services/T0/B0/XXXX\n"
              "  skein config set notices.to.oncall - <webhook.txt\n"
              "  skein config set limits.total 10 plans.lifetime_s 4h\n"))
 {
     _cleanup_json_ json_t *values = json_object();
-    int rc = a.dry_run ? sign_check_values(cli, &a.sign) : sign_check(cli, &a.sign);
-    if (rc != 0)
-        return rc;
-    if (read_values(cli, a.dry_run, values, err) < 0)
+    if (read_values(cli, a.sign.dry_run, values, err) < 0)
         return cli_usage(cli, "%s", err->msg);
-    if (a.dry_run)
-        return preview_change(cli, &a.sign, values, err) < 0 ? cli_failed(err) : 0;
+    if (a.sign.dry_run && check_values(cli, values, err) < 0)
+        return cli_failed(err);
     return change(cli, &a.sign, values, !a.no_test, err) < 0 ? cli_failed(err) : 0;
 }
 
@@ -361,7 +349,7 @@ static CLI_COMMAND(
     "usage: skein config unset [OPTION]... KEY...\n\n"
     "Remove cluster settings. Each host then uses the value in its agent.conf, or the default.\n"
     "Requires the admin role.\n\n",
-    DRY_RUN_OPTION(sign), SIGNED_BY(sign), EXAMPLES("  skein config unset notices.to.oncall\n"))
+    SIGNED_BY(sign), EXAMPLES("  skein config unset notices.to.oncall\n"))
 {
     _cleanup_json_ json_t *values = json_object();
     for (int i = 0; i < cli->n_operands; i++)

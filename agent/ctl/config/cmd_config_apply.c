@@ -22,7 +22,7 @@ enum { DIFF_SAME = 0, DIFF_DRIFT = 1, DIFF_ERROR = 2 };
 struct apply_args {
     struct sign_args sign;
     const char *file;
-    bool prune, dry_run, force;
+    bool prune, force;
 };
 
 struct comparison {
@@ -154,6 +154,7 @@ static int check_steps(const struct cli *cli, const struct comparison *c,
         if (check_order_removal(c, json_at(step, "command"), err) < 0 ||
             command_check(cli, user, json_at(step, "command"), no_batch, &result, err) < 0)
             return locate_step_error(c, step, err);
+        json_object_set(step, "preview", result);
         if (!json_equal(json_at(step, "kind"), json_at(previous, "kind")) ||
             !json_equal(json_at(step, "item"), json_at(previous, "item")))
             json_put_text(json_at(step, "command"), "expected", text_at(result, "expected"));
@@ -161,19 +162,23 @@ static int check_steps(const struct cli *cli, const struct comparison *c,
     return 0;
 }
 
-static void warn_of_steps(const struct cli *cli, const json_t *steps)
+/* The other warnings take no account of the earlier commands, and this user's own settings look
+ * like another's without a signer. */
+static void warn_of_steps(const json_t *steps, bool has_signer)
 {
-    struct err err;
-    JSON_EACH (step, steps)
+    const char *codes = has_signer ? "host-lost abandons-vms replaces" : "host-lost abandons-vms";
+    _cleanup_json_ json_t *warnings = json_array();
+    JSON_EACH (step, steps) {
         storage_warn_if_copies_are_allowed(json_at(step, "command.values"));
-    JSON_EACH (step, steps)
-        if (json_path_equals(step, "command.type", "ha-disable") &&
-            command_preview_unsigned(cli, json_at(step, "command"), &err) < 0)
-            fprintf(stderr, "warning: cannot check for lost hosts: %s\n", err.msg);
+        JSON_EACH (warning, json_at(step, "preview.warnings"))
+            if (list_has_word(codes, ' ', text_of(warning, "code")))
+                json_array_append(warnings, warning);
+    }
+    command_print_warnings(warnings);
 }
 
 /* Prints the difference unless `to` is NULL, and returns it as JSON. */
-static json_t *show(const struct cli *cli, const struct comparison *c, FILE *to)
+static json_t *show(const struct comparison *c, bool has_signer, FILE *to)
 {
     const struct difference *d = &c->difference;
     json_t *result = difference_to_json(d);
@@ -181,7 +186,7 @@ static json_t *show(const struct cli *cli, const struct comparison *c, FILE *to)
         fputs(text_of(result, "diff"), to);
         fflush(to);
     }
-    warn_of_steps(cli, c->steps);
+    warn_of_steps(c->steps, has_signer);
     JSON_EACH_MEMBER (key, why, d->uncompared)
         fprintf(stderr, "warning: the secret %s was not compared: %s\n", key,
                 json_string_value(why));
@@ -220,7 +225,7 @@ CLI_COMMAND(
         cli_failed(err);
         return DIFF_ERROR;
     }
-    _cleanup_json_ json_t *result = show(cli, &c, cli->format == CLI_JSON ? NULL : stdout);
+    _cleanup_json_ json_t *result = show(&c, false, cli->format == CLI_JSON ? NULL : stdout);
     if (cli->format == CLI_JSON)
         cli_print_json(result);
     return c.difference.n_changes > 0 ? DIFF_DRIFT : DIFF_SAME;
@@ -235,8 +240,8 @@ CLI_COMMAND(
     "command.\n\n",
     FILE_OPTION(a), OPTION("--prune", a.prune, "also remove what the file's sections omit"),
     OPTION("--force", a.force, "continue even if protected VMs could then not be restarted"),
-    OPTION("--dry-run", a.dry_run, "only validate the file and show the difference"),
-    SIGNING_OPTIONS(a.sign),
+    OPTION("--dry-run", a.sign.dry_run, "only validate the file and show the difference"),
+    KEY_OPTIONS(a.sign),
     EXAMPLES("  skein config apply skein.yaml\n"
              "  skein config apply --prune --yes --reason CHG-4711 skein.yaml\n"))
 {
@@ -244,14 +249,14 @@ CLI_COMMAND(
     _cleanup_(sign_closep) struct signer *signer = NULL;
     if (!names_one_file(cli, &a))
         return cli_usage(cli, "specify one configuration file");
-    int rc = a.dry_run ? sign_check_values(cli, &a.sign) : sign_check(cli, &a.sign);
+    int rc = a.sign.dry_run ? sign_check_values(cli, &a.sign) : sign_check(cli, &a.sign);
     if (rc != 0)
         return rc;
     if (compare(cli, &a, SECRETS_REPLACE, &c, err) < 0)
         return cli_failed(err);
     size_t n = c.difference.n_changes;
-    bool signs = n > 0 && !a.dry_run;
-    if ((signs && sign_open(cli, &a.sign, &signer, err) < 0) ||
+    bool signs = n > 0 && !a.sign.dry_run;
+    if ((n > 0 && a.sign.key != NULL && sign_open(cli, &a.sign, &signer, err) < 0) ||
         check_steps(cli, &c, signer, err) < 0 || check_restarts(cli, c.steps, a.force, err) < 0 ||
         config_bmcs_check(&c.bmcs, &c.difference, err) < 0)
         return cli_failed(err);
@@ -259,11 +264,14 @@ CLI_COMMAND(
     FILE *to = stdout;
     if (cli->format == CLI_JSON)
         to = signs && !a.sign.yes ? stderr : NULL;
-    _cleanup_json_ json_t *result = show(cli, &c, to);
+    _cleanup_json_ json_t *result = show(&c, signer != NULL, to);
     if (n == 0)
         return cli_print_result(cli, result, "The configuration is unchanged.\n");
-    if (a.dry_run)
+    if (a.sign.dry_run) {
+        JSON_EACH (step, c.steps)
+            json_array_append(json_put_array(result, "previews"), json_at(step, "preview"));
         return cli_print_result(cli, result, "Nothing was applied.\n");
+    }
     _cleanup_(freep) char *question =
         xasprintf("Apply these changes to cluster %s?", sign_cluster(signer));
     if ((rc = sign_prompt_for_confirmation(cli, &a.sign, question)) != 0)

@@ -91,7 +91,7 @@ CLI_COMMAND(
            "(default: from the context)"),
     OPTION("--export DIR", a.export_to,
            "write the console's files to DIR for a reverse proxy, and exit"),
-    SIGNING_OPTIONS(a.sign),
+    KEY_OPTIONS(a.sign),
     HELP_TEXT("\n"
               "Without a key, the console is read-only. Passkeys that were registered at an "
               "agent's address\n"

@@ -2,8 +2,8 @@
 #include "agent/ctl/fence/cmd_fence.h"
 
 #include <stdio.h>
-#include <unistd.h>
 
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/subject.h"
@@ -164,20 +164,6 @@ static int check_fencers(const json_t *answer, const char *host, struct err *err
                    "no fencer other than %s is reachable; try: skein fence list", host);
 }
 
-static int confirm_drill(const char *host, struct err *err)
-{
-    if (!isatty(STDIN_FILENO))
-        return err_set(err, ERR_CANCELLED,
-                       "the drill cuts the power of %s without a shutdown; to confirm, add --yes",
-                       host);
-    if (!confirm(
-            "The drill cuts the power of %s without a shutdown. A device with a wrong address\n"
-            "powers off another machine instead. Continue?",
-            host))
-        return err_set(err, ERR_CANCELLED, "the drill was not started");
-    return 0;
-}
-
 struct drill_watch {
     const struct cli *cli;
     const char *host;
@@ -212,15 +198,14 @@ static int watch_drill(struct wait_loop *loop, struct err *err)
     return WAIT_PENDING;
 }
 
-static int drill(const struct cli *cli, const struct sign_args *sign, json_t **ret, struct err *err)
+static int drill(const struct cli *cli, const struct sign_args *sign, json_t *command, json_t **ret,
+                 struct err *err)
 {
     const char *host = cli->operands[0];
     _cleanup_json_ json_t *before = NULL, *answer = NULL;
     if (subject_check_host_exists(cli, host, err) < 0 ||
         cli_get(cli, "/v1/fence", &before, err) < 0 || check_fencers(before, host, err) < 0 ||
-        (!sign->yes && confirm_drill(host, err) < 0) ||
-        sign_command(cli, sign, json_pack("{s:s, s:s}", "type", "ha-drill", "host", host), "/v1/ha",
-                     &answer, err) < 0)
+        sign_command(cli, sign, json_incref(command), "/v1/ha", &answer, err) < 0)
         return -(int)err->code;
     struct drill_watch w = {
         .cli = cli, .host = host, .before = number_at(before, "drill.number"), .ret = ret};
@@ -247,7 +232,12 @@ static CLI_COMMAND(
              "  skein restore --key ada.key hv3\n"))
 {
     _cleanup_json_ json_t *result = NULL;
-    if (drill(cli, &sign, &result, err) < 0)
+    _cleanup_json_ json_t *command =
+        json_pack("{s:s, s:s}", "type", "ha-drill", "host", cli->operands[0]);
+    if (command_confirm(cli, &sign, command,
+                        "A device with a wrong address powers off another machine. Continue?") != 0)
+        return 1;
+    if (drill(cli, &sign, command, &result, err) < 0)
         return cli_failed(err);
     if (cli->format == CLI_JSON)
         cli_print_json(result);

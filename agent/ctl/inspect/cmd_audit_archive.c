@@ -99,10 +99,11 @@ static int archive(const struct cli *cli, const struct archive_args *a, int64_t 
     if (n == 0)
         return cli_print_result(cli, result,
                                 "No record is older than %s, so no file was written.\n", a->keep);
-    if (write_archive(&e, path, err) < 0)
+    if (!a->sign.dry_run && write_archive(&e, path, err) < 0)
         return cli_failed(err);
     if (delete_records(cli, signer, &e, err) < 0) {
-        err_wrap(err, "%s was written, but the host has not confirmed the deletion", path);
+        if (!a->sign.dry_run)
+            err_wrap(err, "%s was written, but the host has not confirmed the deletion", path);
         return cli_failed(err);
     }
     return cli_print_result(cli, result,

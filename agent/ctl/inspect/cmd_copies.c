@@ -35,26 +35,19 @@ static void print_copies(FILE *to, const json_t *copies, bool wide)
         table_print_all(to, columns, ARRAY_SIZE(columns), list, wide);
 }
 
-static int delete_copies(const struct cli *cli, const struct sign_args *sign, json_t *copies,
-                         FILE *to, struct err *err)
+static int delete_copies(const struct cli *cli, const struct sign_args *sign, json_t *doc,
+                         struct err *err)
 {
-    _cleanup_(sign_closep) struct signer *signer = NULL;
-    size_t n = json_array_size(copies), failed = 0;
-    if (n == 0)
-        return 0;
-    if (sign_open(cli, sign, &signer, err) < 0)
+    json_t *copies = json_at(doc, "kept_copies");
+    size_t failed = 0;
+    if (host_files_delete(cli, sign, copies, doc, err) < 0)
         return -(int)err->code;
-    if (!sign->yes && !confirm("Delete %zu kept %s with %s?", n, n == 1 ? "copy" : "copies",
-                               MIB_TEXT(sum_at(copies, "size_mib"))))
-        return err_set(err, ERR_CANCELLED, "nothing was deleted");
-    JSON_EACH (copy, copies) {
-        host_files_delete(cli, signer, copy, number_at(copy, "since_ms"), text_at(copy, "host"),
-                          to);
-        failed += !json_is_true(json_object_get(copy, "deleted"));
-    }
+    JSON_EACH (copy, copies)
+        failed += json_is_false(json_at(copy, "deleted"));
     if (failed == 0)
         return 0;
-    return err_set(err, ERR_CONFLICT, "%zu of %zu copies remain, for the reasons above", failed, n);
+    return err_set(err, ERR_CONFLICT, "%zu of %zu copies remain, for the reasons above", failed,
+                   json_array_size(copies));
 }
 
 static int prepare(const struct cli *cli, struct copies_args *a, struct err *err)
@@ -105,6 +98,8 @@ CLI_COMMAND(
         return prepare(cli, &a, err);
     if (a.from != NULL || a.bandwidth != NULL || a.wait.given)
         return cli_usage(cli, "--from, --bandwidth and --wait require --prepare");
+    if (a.sign.dry_run && !a.deletes)
+        return cli_usage(cli, "--dry-run requires --delete or --prepare");
     if (a.deletes && (rc = sign_check(cli, &a.sign)) != 0)
         return rc;
     if (a.deletes && !a.sign.yes && !isatty(STDIN_FILENO))
@@ -117,8 +112,8 @@ CLI_COMMAND(
         print_copies(to, copies, cli->format == CLI_WIDE);
     if (json_is_true(json_object_get(doc, "partial")))
         fputs("warning: the leader is not responding; showing only this host's data\n", stderr);
-    rc = a.deletes ? delete_copies(cli, &a.sign, copies, to, err) : 0;
-    if (cli->format == CLI_JSON)
+    rc = a.deletes ? delete_copies(cli, &a.sign, doc, err) : 0;
+    if (cli->format == CLI_JSON && !a.sign.dry_run)
         cli_print_json(doc);
     return rc < 0 ? cli_failed(err) : 0;
 }

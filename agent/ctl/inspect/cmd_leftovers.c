@@ -44,32 +44,6 @@ static json_t *planned_action(const json_t *file)
     return json_sprintf("keep: it cannot be released, because %s", text_or(file, "reason", "?"));
 }
 
-static int release_files(const struct cli *cli, const struct sign_args *sign, json_t *list,
-                         FILE *to, struct err *err)
-{
-    _cleanup_(sign_closep) struct signer *signer = NULL;
-    char size[TEXT_SIZE];
-    size_t n = 0;
-    int64_t mib = 0;
-    JSON_EACH (item, list)
-        if (can_release(item)) {
-            n++;
-            mib = sat_add(mib, MAX(number_at(item, "size_mib"), (int64_t)0));
-        }
-    if (n == 0)
-        return 0;
-    if (sign_open(cli, sign, &signer, err) < 0)
-        return -(int)err->code;
-    if (!sign->yes && !confirm("Delete %zu file%s with %s permanently?", n, n == 1 ? "" : "s",
-                               text_mib(mib, size)))
-        return err_set(err, ERR_CANCELLED, "nothing was deleted");
-    JSON_EACH (entry, list)
-        if (can_release(entry))
-            host_files_delete(cli, signer, entry, number_at(entry, "release.since_ms"),
-                              text_at(entry, "release.runs_on"), to);
-    return 0;
-}
-
 /* Files that no release applies to, such as backing files, do not count as a failure. */
 static bool has_failed(const json_t *file)
 {
@@ -78,9 +52,10 @@ static bool has_failed(const json_t *file)
            !json_is_true(json_object_get(file, "deleted"));
 }
 
-static int release(const struct cli *cli, const struct sign_args *sign, bool dry_run, json_t *doc,
+static int release(const struct cli *cli, const struct sign_args *sign, json_t *doc,
                    struct err *err)
 {
+    _cleanup_json_ json_t *releasable = json_array();
     json_t *list = json_object_get(doc, "leftovers");
     FILE *to = cli_text_stream(cli);
     size_t kept = 0;
@@ -91,18 +66,22 @@ static int release(const struct cli *cli, const struct sign_args *sign, bool dry
     JSON_EACH (file, list) {
         json_object_set_new(file, "action", planned_action(file));
         json_object_set_new(file, "deleted", json_false());
+        if (can_release(file))
+            json_array_append(releasable, file);
     }
     if (json_array_size(list) == 0)
         fputs("no leftover files match; try: skein leftovers\n", to);
     else
         print_files(to, list, cli->format == CLI_WIDE, "ACTION", "action");
-    if (!dry_run && release_files(cli, sign, list, to, err) < 0)
+    if (host_files_delete(cli, sign, releasable, doc, err) < 0)
         return -(int)err->code;
+    if (sign->dry_run)
+        return 0;
     if (cli->format == CLI_JSON)
         cli_print_json(doc);
     JSON_EACH (item, list)
         kept += has_failed(item);
-    if (dry_run || kept == 0)
+    if (kept == 0)
         return 0;
     return err_set(err, ERR_CONFLICT,
                    "%zu source disk%s not released; fix the cause, and run the command again", kept,
@@ -134,7 +113,7 @@ static void show(const struct cli *cli, const json_t *doc)
 struct leftovers_args {
     struct sign_args sign;
     struct file_selection s;
-    bool releases, dry_run;
+    bool releases;
 };
 
 CLI_COMMAND(
@@ -150,8 +129,8 @@ CLI_COMMAND(
     OPTION("--host HOST", a.s.host, "only the files on this host"),
     OPTION("--vm VM", a.s.vm, "only the files of this VM (name or UUID)"),
     OPTION("--release", a.releases, "delete the kept source disks (operator or admin role)"),
-    OPTION("--dry-run", a.dry_run, "with --release: list the files, and delete nothing"),
-    SIGNING_OPTIONS(a.sign),
+    OPTION("--dry-run", a.sign.dry_run, "with --release: list the files, and delete nothing"),
+    KEY_OPTIONS(a.sign),
     EXAMPLES("  skein leftovers\n"
              "  skein leftovers --host hv1 -o json | jq -r '.leftovers[].path'\n"
              "  skein leftovers --release --site ams --dry-run\n"
@@ -159,18 +138,18 @@ CLI_COMMAND(
 {
     _cleanup_json_ json_t *doc = NULL;
     int rc;
-    if (a.dry_run && !a.releases)
+    if (a.sign.dry_run && !a.releases)
         return cli_usage(cli, "--dry-run requires --release");
     if (a.releases && a.s.site == NULL && a.s.host == NULL && a.s.vm == NULL)
         return cli_usage(cli, "--release requires --site, --host or --vm");
-    if (a.releases && !a.dry_run && (rc = sign_check(cli, &a.sign)) != 0)
+    if (a.releases && !a.sign.dry_run && (rc = sign_check(cli, &a.sign)) != 0)
         return rc;
-    if (a.releases && !a.dry_run && !a.sign.yes && !isatty(STDIN_FILENO))
+    if (a.releases && !a.sign.dry_run && !a.sign.yes && !isatty(STDIN_FILENO))
         return cli_usage(cli, "cannot ask for confirmation without a terminal; use --yes");
     if (host_files_fetch(cli, "leftovers", &a.s, &doc, err) < 0)
         return cli_failed(err);
     if (a.releases)
-        return release(cli, &a.sign, a.dry_run, doc, err) < 0 ? cli_failed(err) : 0;
+        return release(cli, &a.sign, doc, err) < 0 ? cli_failed(err) : 0;
     show(cli, doc);
     return 0;
 }

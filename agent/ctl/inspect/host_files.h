@@ -18,9 +18,10 @@ int host_files_check_selection(const struct cli *cli, const struct file_selectio
 int host_files_fetch(const struct cli *cli, const char *list, const struct file_selection *s,
                      json_t **ret, struct err *err);
 
-/* Asks the file's host to delete it, prints the result, and records it in the file's "deleted" and
- * "error". since_ms and runs_on are those of the command leftover-release. */
-void host_files_delete(const struct cli *cli, const struct signer *signer, json_t *file,
-                       int64_t since_ms, const char *runs_on, FILE *to);
+/* Has the leader check all files, asks the user, and signs once. Each host then deletes its files.
+ * Prints the results, and records them in each file's "deleted" and "error". A dry run adds the
+ * previews to `doc`, and prints that with -o json. */
+int host_files_delete(const struct cli *cli, const struct sign_args *sign, json_t *files,
+                      json_t *doc, struct err *err);
 
 #endif

@@ -172,7 +172,7 @@ int prepare_copies(const struct cli *cli, const struct preparation_request *requ
         fputs("no running VM has a local disk to copy\n", p.out);
     int rc = json_array_size(steps) > 0 ? run_plans(&p, &approval, steps, wait, err) : 0;
     size_t n_errors = print_errors(&p);
-    if (cli->format == CLI_JSON) {
+    if (cli->format == CLI_JSON && (rc == 0 || !sign->dry_run)) {
         _cleanup_json_ json_t *doc = json_pack("{s:O}", "preparations", p.rows);
         cli_print_json(doc);
     }

@@ -34,16 +34,16 @@ static const char *describe_absence(const json_t *voter)
 }
 
 /* A voter in maintenance raises no alarm, so this line is the only sign of the risk. */
-static void print_missing_margin(FILE *to, const json_t *voters, size_t n_up)
+static void print_missing_margin(FILE *to, const json_t *status)
 {
     _cleanup_(buf_done) struct buf needed = {0};
     bool has_maintenance = false;
-    JSON_EACH (voter, voters) {
+    JSON_EACH (voter, json_at(status, "voters")) {
         has_maintenance |= json_path_is_true(voter, "maintenance");
         if (json_path_is_true(voter, "up"))
             buf_addf(&needed, "%s%s", needed.len > 0 ? ", " : "", text_of(voter, "host"));
     }
-    if (has_maintenance && n_up == json_array_size(voters) / 2 + 1)
+    if (has_maintenance && json_path_is_true(status, "quorum_lacks_margin"))
         fprintf(to, "         no further host may fail: the quorum needs all of %s\n", needed.data);
 }
 
@@ -64,7 +64,7 @@ static void print_voters(FILE *to, const json_t *status)
     if (planner != NULL)
         fprintf(to, " (term %lld)", (long long)number_at(status, "planner.term"));
     fprintf(to, ";  voters %zu of %zu up:%s\n", up, json_array_size(voters), or_empty(names.data));
-    print_missing_margin(to, voters, up);
+    print_missing_margin(to, status);
 }
 
 /* Of simulated hosts alone: what time it is there. */

@@ -1,6 +1,7 @@
 /* skein cluster shutdown and start. The agents do the work; these commands only show progress. */
 #include "agent/ctl/orders/cmd_cluster.h"
 
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
@@ -106,16 +107,13 @@ static CLI_COMMAND(
     int64_t seconds;
     if (duration_parse("--timeout", a.timeout, TIMEOUT_MAX_S, &seconds, err) < 0)
         return cli_usage(cli, "%s", err->msg);
-    int rc =
-        sign_prompt_for_confirmation(cli, &a.sign,
-                                     a.keeps_hosts ? "Shut down all VMs of the cluster?"
-                                                   : "Shut down all VMs and hosts of the cluster?");
-    if (rc != 0)
-        return rc;
-    json_t *command =
+    _cleanup_json_ json_t *command =
         json_pack("{s:s, s:I, s:b, s:b}", "type", "cluster-shutdown", "timeout_seconds",
                   (json_int_t)seconds, "power_off", !a.keeps_hosts, "force", a.force);
-    if (sign_command(cli, &a.sign, command, CLUSTER_ROUTE, &answer, err) < 0)
+    int rc = command_confirm(cli, &a.sign, command, "Shut the cluster down?");
+    if (rc != 0)
+        return rc;
+    if (sign_command(cli, &a.sign, TAKE_PTR(command), CLUSTER_ROUTE, &answer, err) < 0)
         return cli_failed(err);
     if (a.no_wait)
         return cli_print_result(cli, answer, "The cluster is shutting down.\n");
@@ -201,6 +199,11 @@ static CLI_COMMAND(
     int64_t seconds;
     if (duration_parse("--timeout", a.timeout, TIMEOUT_MAX_S, &seconds, err) < 0)
         return cli_usage(cli, "%s", err->msg);
+    if (a.sign.dry_run) {
+        sign_command(cli, &a.sign, json_pack("{s:s}", "type", "cluster-start"), CLUSTER_ROUTE,
+                     &answer, err);
+        return cli_failed(err);
+    }
     msec deadline = wait_deadline(seconds * 1000);
     struct wait_loop loop = make_loop(seconds * 1000, NULL);
     loop.retried = ~0U; /* at a boot, the agent's socket may not even be accessible yet */

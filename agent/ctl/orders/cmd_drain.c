@@ -2,6 +2,7 @@
 #include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/dry_run.h"
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/drain_schedule.h"
@@ -28,13 +29,13 @@ struct drain_args {
     json_t *schedule; /* borrowed; NULL: the drain starts now */
     struct drain_fallbacks fallbacks;
     struct site_drain_args site;
-    bool dry_run, follow, list, include_shut_off;
+    bool follow, list, include_shut_off;
     int n_concurrency, deadline_s;
 };
 
 static int check_args(const struct cli *cli, struct drain_args *a)
 {
-    if (a->dry_run + a->follow + a->list > 1)
+    if (a->sign.dry_run + a->follow + a->list > 1)
         return cli_usage(cli, "specify only one of --dry-run, --follow and --list");
     if (a->include_shut_off && (a->follow || a->list))
         return cli_usage(cli, "--include-shut-off cannot be used with --follow or --list");
@@ -240,21 +241,21 @@ static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
         (rc = drain_preview(cli, &hosts, (unsigned)a->n_concurrency, &a->fallbacks,
                             a->include_shut_off, &preview, err)) < 0)
         return rc;
-    if (a->schedule != NULL && !a->dry_run)
+    if (a->schedule != NULL && !a->sign.dry_run)
         return drain_schedule_submit(cli, &a->sign, command_of(a, &hosts), a->schedule, preview,
                                      err);
     if (a->schedule != NULL)
         local_time_printf(stderr, "note: the drain would start at %s; the preview is for now\n",
                           text_of(a->schedule, "start_at"));
-    if (!a->dry_run)
+    if (!a->sign.dry_run)
         return start(cli, a, &hosts, &watch, preview, err);
-    if (cli->format == CLI_JSON)
-        cli_print_json(preview);
-    else
+    if (cli->format != CLI_JSON)
         drain_print_preview(stdout, preview, true, cli->format == CLI_WIDE);
     command_print_warnings(json_at(preview, "warnings"));
     progress_watch_warn(&watch);
-    return 0;
+    json_t *command = command_of(a, &hosts);
+    json_object_update(command, a->schedule);
+    return dry_run_report(cli, &a->sign, command, preview, err);
 }
 
 static char *vms_cell(const json_t *record)
@@ -311,7 +312,6 @@ static int drain_site(const struct cli *cli, struct drain_args *a)
          a->deadline != NULL || a->fallbacks.texts[0] != NULL || a->list))
         return cli_usage(cli, "--site cannot be used with hosts, --domain, --concurrency, "
                               "--deadline, --fallback or --list");
-    a->site.dry_run = a->dry_run;
     a->site.follow = a->follow;
     a->site.include_shut_off = a->include_shut_off;
     return site_drain_run(cli, &a->site, &a->sign, &a->wait);
@@ -334,7 +334,7 @@ CLI_COMMAND(
     "skein host cordon. If you drain a host again, the new options replace all earlier ones.\n"
     "A fallback never forces a VM off, and does not apply to a temporary obstacle such as a "
     "limit.\n\n",
-    SIGNING_OPTIONS(a.sign),
+    KEY_OPTIONS(a.sign),
     OPTION("--domain DOMAIN", a.domain,
            "drain every host in this failure domain, such as dc1/room2/rack7"),
     OPTION("--at TIME", a.at,
@@ -356,7 +356,7 @@ CLI_COMMAND(
            "also migrate the VMs that are shut off, for example to retire the\n"
            "hosts; each gets its own plan, which copies its local disks. By\n"
            "default, these VMs stay and are listed"),
-    OPTION("--dry-run", a.dry_run, "show which VMs can migrate, without starting a drain"),
+    OPTION("--dry-run", a.sign.dry_run, "show which VMs can migrate, without starting a drain"),
     OPTION_MAYBE("--wait[=SECONDS]", a.wait.given, a.wait.seconds,
                  "wait until no remaining VM can migrate; the exit status is 0 only\n"
                  "if the hosts are empty, apart from skipped VMs"),
@@ -405,7 +405,7 @@ CLI_COMMAND(
         return drain_site(cli, &a);
     int rc;
     if ((rc = check_args(cli, &a)) != 0 || (rc = wait_check(cli, &a.wait)) != 0 ||
-        (!a.dry_run && !a.follow && !a.list && (rc = sign_check(cli, &a.sign)) != 0))
+        (!a.sign.dry_run && !a.follow && !a.list && (rc = sign_check(cli, &a.sign)) != 0))
         return rc;
     a.wait.given = a.wait.given || a.follow;
     rc = a.list ? drain_list(cli, err) : drain(cli, &a, err);

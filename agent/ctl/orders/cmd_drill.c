@@ -80,7 +80,7 @@ CLI_COMMAND(
     "no VMs, and a voter needs reserve=standby. During a freeze, the test does not start.\n\n"
     "Requires the operator or admin role. skein power enable drains and tests all hosts. To test\n"
     "a host's fence devices instead, use skein fence drill.\n\n" SELF_APPROVAL_HELP,
-    DRY_RUN_OPTION(a.sign), SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
+    SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein drain --wait hv3 && skein host drill hv3\n"))
 {
@@ -128,7 +128,7 @@ CLI_COMMAND(
     "the\n"
     "host when it is needed, unless the host has the tag standby=keep. Requires the operator or\n"
     "admin role.\n\n" SELF_APPROVAL_HELP,
-    DRY_RUN_OPTION(a.sign), SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
+    SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein host standby --yes --wait hv4\n"))
 {

@@ -77,7 +77,7 @@ CLI_COMMAND(
     "operator, approver or admin role.\n\n"
     "A freeze also suspends high availability: a failed host is not fenced, and its VMs are not\n"
     "restarted. Only you or an admin can end your freeze early.\n\n",
-    DRY_RUN_OPTION(a.sign), SIGNING_OPTIONS(a.sign),
+    SIGNING_OPTIONS(a.sign),
     OPTION("--for TIME", a.time, "the duration, such as 90s, 30m, 2h or 7d (at most 30 days)"),
     OPTION("--keep-ha", a.keeps_ha,
            "leave high availability working; wake-ups for load still stop"),
@@ -100,7 +100,7 @@ CLI_COMMAND(
     json_t *command = json_pack("{s:s, s:I}", "type", "freeze", "seconds", (json_int_t)seconds);
     if (a.keeps_ha)
         json_object_set_new(command, "keep_ha", json_true());
-    if (sign_previewed(cli, &a.sign, command, "/v1/freezes", &answer, err) < 0)
+    if (sign_command(cli, &a.sign, command, "/v1/freezes", &answer, err) < 0)
         return cli_failed(err);
     _cleanup_(freep) char *what = xasprintf("freeze %.12s", text_or(answer, "id", "?"));
     rc = say(cli, answer, what);
@@ -125,7 +125,7 @@ CLI_COMMAND(
     "usage: skein unfreeze [--key FILE] [--reason TEXT] [FREEZE]\n\n"
     "End the freeze with this ID, or all freezes if no ID is given. Only the user who created a\n"
     "freeze, or an admin, can end it.\n\n",
-    DRY_RUN_OPTION(sign), SIGNED_BY(sign), HELP_ENTRY("-o json", "print the agent's response"),
+    SIGNED_BY(sign), HELP_ENTRY("-o json", "print the agent's response"),
     EXAMPLES("  skein unfreeze\n"
              "  skein unfreeze 3f2a9c1b7d10\n"))
 {
@@ -188,7 +188,7 @@ CLI_COMMAND(
     "A local hold is for backup scripts on the VM's host. It needs access to libvirt, but no key.\n"
     "No plan overrides a local hold. A VM that got an overlay while it was running waits in the\n"
     "same way, until the overlay is committed.\n\n",
-    DRY_RUN_OPTION(a.sign), SIGNING_OPTIONS(a.sign),
+    SIGNING_OPTIONS(a.sign),
     OPTION("--for TIME", a.time, "the duration, such as 90s, 30m, 2h or 7d (at most 365 days)"),
     OPTION("--release", a.release, "end the hold; skein vm release also ends cooldowns"),
     OPTION("--list", a.lists, "list the active holds; skein vm holds also lists cooldowns"),
@@ -252,7 +252,7 @@ CLI_COMMAND(
     "A hold in the VM's metadata is ignored until its time changes. Requires the\n"
     "operator, approver or admin role. Only an admin can end another user's hold.\n\n",
     OPTION("--local", a.local, "on the VM's host: end the local hold of a backup script"),
-    DRY_RUN_OPTION(a.sign), SIGNING_OPTIONS(a.sign), EXAMPLES("  skein vm release db1\n"))
+    SIGNING_OPTIONS(a.sign), EXAMPLES("  skein vm release db1\n"))
 {
     int status = 0;
     if (a.local && a.sign.dry_run)
@@ -282,8 +282,7 @@ CLI_COMMAND(
     "             disk.\n"
     "  tls        TLS encrypts the migration. Without it, anyone on the network can read the VM's\n"
     "             memory. You must request each such migration with skein migrate --no-tls.\n\n",
-    DRY_RUN_OPTION(a.sign), SIGNING_OPTIONS(a.sign),
-    OPTION("--without WHAT", a.without, "disk-lock, tls or disk-lock,tls"),
+    SIGNING_OPTIONS(a.sign), OPTION("--without WHAT", a.without, "disk-lock, tls or disk-lock,tls"),
     OPTION("--for TIME", a.time, "the duration, such as 90s, 30m, 2h or 7d (at most 365 days)"),
     OPTION("--end", a.ends, "end the VM's exception"),
     OPTION("--list", a.lists, "list the active exceptions"),

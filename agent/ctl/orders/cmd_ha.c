@@ -37,7 +37,7 @@ static int submit(const struct cli *cli, const struct sign_args *sign, json_t *c
 {
     _cleanup_json_ json_t *answer = NULL;
     struct err err = {0};
-    if (sign_previewed(cli, sign, command, "/v1/ha", &answer, &err) < 0)
+    if (sign_command(cli, sign, command, "/v1/ha", &answer, &err) < 0)
         return cli_failed(&err);
     return report(cli, answer, done);
 }
@@ -54,24 +54,7 @@ static int fetch_host(const struct cli *cli, const char *host, json_t **ret, str
     return 0;
 }
 
-/* The names of the VMs that are not stopped and have this protection; to be freed. */
-static char *names_of(const json_t *ha, bool is_protected)
-{
-    struct buf names = {0};
-    JSON_EACH (vm, json_object_get(ha, "vms"))
-        if (json_path_is_true(vm, "protected") == is_protected &&
-            !json_path_equals(vm, "availability", "stopped"))
-            buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", text_or(vm, "name", "?"));
-    return names.len > 0 ? buf_take(&names) : xstrdup("none");
-}
-
 /* ---- enable, disable ---- */
-
-static const char enable_warning[] =
-    "Skein will restart the selected VMs when their host is proven to be off.\n"
-    "Protected VMs cannot be started while the voters have no quorum. Running VMs keep running.\n"
-    "If you add fence devices, Skein powers off a hung host, including its unprotected VMs.\n"
-    "Enable high availability?";
 
 struct enable_args {
     struct sign_args sign;
@@ -103,7 +86,7 @@ static CLI_COMMAND(
     OPTION("--power-on", a.power_on,
            "always power a fenced host on again (default: only for VMs that\n"
            "cannot restart elsewhere)"),
-    DRY_RUN_OPTION(a.sign), SIGNING_OPTIONS(a.sign),
+    SIGNING_OPTIONS(a.sign),
     EXAMPLES("  skein ha enable\n"
              "  skein ha enable --tag tier=gold --tag critical --yes\n"))
 {
@@ -152,7 +135,7 @@ static CLI_COMMAND(
         _cleanup_(freep) char *previous = ha_options_text(json_at(ha, "consent"));
         fprintf(stderr, "note: the options until now: %s\n", previous);
     }
-    if ((rc = sign_prompt_for_confirmation(cli, &a.sign, enable_warning)) != 0)
+    if ((rc = command_confirm(cli, &a.sign, command, "Enable high availability?")) != 0)
         return rc;
     _cleanup_(freep) char *done = xasprintf(
         "High availability is enabled for %s. To see which VMs are protected, run: skein ha status",
@@ -169,8 +152,7 @@ static CLI_COMMAND(
     "and the cluster keeps its inventory of VMs. Requires the admin role.\n\n"
     "Protected VMs that are down stay down, unless skein cluster start is still starting\n"
     "them. The command names these VMs first. Start each of them with skein vm start.\n\n",
-    DRY_RUN_OPTION(sign), SIGNED_BY(sign),
-    EXAMPLES("  skein ha disable --reason \"moving to another data centre\"\n"))
+    SIGNED_BY(sign), EXAMPLES("  skein ha disable --reason \"moving to another data centre\"\n"))
 {
     return submit(cli, &sign, json_pack("{s:s}", "type", "ha-disable"),
                   "High availability is disabled.");
@@ -224,30 +206,26 @@ static CLI_COMMAND(
     const json_t *h = json_array_get(json_object_get(ha, "hosts"), 0);
     if (check_confirmable(ha, h, err) < 0)
         return cli_failed(err);
-    _cleanup_(freep) char *restarted = names_of(ha, true), *left = names_of(ha, false);
+    _cleanup_json_ json_t *answer = NULL;
+    _cleanup_json_ json_t *command = json_pack("{s:s, s:s, s:O}", "type", "ha-confirm", "host",
+                                               host, "loss", json_at(h, "loss"));
     _cleanup_(freep) char *since = ha_lost_since_text(h);
     _cleanup_(freep) char *question =
         xasprintf("Host %s has been unreachable since %s%s.\n"
-                  "VMs that will be restarted on other hosts: %s\n"
-                  "Unprotected VMs that stay down: %s\n"
                   "If %s is still running, its VMs will run twice and can corrupt their disks.\n"
                   "Is %s powered off?",
                   host, since,
                   json_is_true(json_object_get(h, "agent_stopped"))
                       ? ", when its agent was stopped. The host itself may still be running"
                       : "",
-                  restarted, left, host, host);
-    if ((rc = sign_prompt_for_confirmation(cli, &a.sign, question)) != 0)
+                  host, host);
+    if ((rc = command_confirm(cli, &a.sign, command, question)) != 0)
         return rc;
-    _cleanup_(freep) char *done = xasprintf("Host %s is confirmed to be off. VMs to restart: %s\n"
-                                            "To follow the restarts, run: skein ha status",
-                                            host, restarted);
+    _cleanup_(freep) char *done = xasprintf(
+        "Host %s is confirmed to be off. To follow the restarts, run: skein ha status", host);
     a.sign.backdate = a.sign.lifetime_default = CONFIRM_MARGIN_S;
-    json_t *command = json_pack("{s:s, s:s, s:O}", "type", "ha-confirm", "host", host, "loss",
-                                json_object_get(h, "loss"));
     _cleanup_(freep) char *path = force_prepare(cli, "/v1/ha", command, a.force);
-    _cleanup_json_ json_t *answer = NULL;
-    if (sign_command(cli, &a.sign, command, path, &answer, err) < 0)
+    if (sign_command(cli, &a.sign, TAKE_PTR(command), path, &answer, err) < 0)
         return cli_failed(err);
     return report(cli, answer, done);
 }
@@ -260,19 +238,14 @@ static CLI_COMMAND(
     "definitions. No disk is deleted. Requires the operator or admin role.\n\n",
     SIGNED_BY(sign), EXAMPLES("  skein ha forget --reason \"scrapped\" hv2\n"))
 {
-    _cleanup_json_ json_t *ha = NULL;
-    int rc;
-    if (fetch_host(cli, cli->operands[0], &ha, err) < 0)
-        return cli_failed(err);
-    _cleanup_(freep) char *question = xasprintf(
-        "The stored definitions may be the last copies; skein ha definition prints them.\n"
-        "Delete the records and definitions of the %zu VMs of host %s?",
-        json_array_size(json_object_get(ha, "vms")), cli->operands[0]);
-    if ((rc = sign_prompt_for_confirmation(cli, &sign, question)) != 0)
+    _cleanup_json_ json_t *command =
+        json_pack("{s:s, s:s}", "type", "ha-acknowledge", "host", cli->operands[0]);
+    int rc = command_confirm(cli, &sign, command,
+                             "The stored definitions may be the last copies; skein ha definition "
+                             "prints them.\nDelete them?");
+    if (rc != 0)
         return rc;
-    return submit(cli, &sign,
-                  json_pack("{s:s, s:s}", "type", "ha-acknowledge", "host", cli->operands[0]),
-                  "The host's VMs were deleted from the inventory.");
+    return submit(cli, &sign, TAKE_PTR(command), "The host's VMs were deleted from the inventory.");
 }
 
 /* ---- restart, acknowledge ---- */

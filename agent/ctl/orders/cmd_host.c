@@ -39,9 +39,6 @@ int host_order_sign(const struct cli *cli, const struct sign_args *sign, json_t 
     if (command == NULL)
         return err_set(err, ERR_INVALID, "a host name is not valid UTF-8 text");
     _cleanup_(freep) char *path = force_prepare(cli, "/v1/maintenance", command, force);
-    if (json_path_equals(command, "type", "restore") ||
-        json_path_equals(command, "type", "uncordon"))
-        return sign_previewed(cli, sign, command, path, ret, err);
     return sign_command(cli, sign, command, path, ret, err);
 }
 
@@ -92,16 +89,18 @@ static void say_done(const struct cli *cli, const struct order *order, const jso
         printf("%s is %s, by %s\n", cli->operands[i], order->done, text_or(tidy, "person", "?"));
 }
 
-/* Returns true if all these hosts are merely cordoned, so that no drain has moved their VMs. */
-static bool are_only_cordoned(const struct cli *cli, const struct drain_hosts *hosts)
+/* Returns false if all these hosts are merely cordoned, so that no drain has moved their VMs. */
+static bool were_drained(const struct cli *cli, const struct drain_hosts *hosts, bool *ret_has_away)
 {
     _cleanup_json_ json_t *doc = fetch_optional(cli, "/v1/maintenance");
-    size_t n = 0;
-    JSON_EACH (host, json_at(doc, "hosts"))
-        n += drain_names(hosts, text_at(host, "host")) &&
-             json_path_equals(host, "state", "cordoned") &&
-             json_array_size(json_at(host, "away")) == 0;
-    return n == hosts->n;
+    size_t n_cordoned = 0;
+    JSON_EACH (host, json_at(doc, "hosts")) {
+        if (!drain_names(hosts, text_at(host, "host")))
+            continue;
+        *ret_has_away = *ret_has_away || json_array_size(json_at(host, "away")) > 0;
+        n_cordoned += json_path_equals(host, "state", "cordoned");
+    }
+    return *ret_has_away || n_cordoned < hosts->n;
 }
 
 /* Returns true if the leader has refused the restore only because an earlier one has ended. */
@@ -133,9 +132,11 @@ static int restore_and_return(const struct cli *cli, const struct sign_args *sig
         return -(int)err->code;
     struct self_approval approval = self_approval_open(cli, signer, sign, wait);
     bool returns = !json_path_is_true(command, "no_return");
-    bool was_drained = returns && !are_only_cordoned(cli, &hosts);
-    if (returns && restore_confirm(&approval, &hosts, err) < 0)
-        return -(int)err->code;
+    bool has_away = false, was_drained = returns && were_drained(cli, &hosts, &has_away);
+    if (approval.enabled && has_away &&
+        command_confirm(cli, sign, command, "Restore, and run these migrations?") != 0)
+        return err_set(err, ERR_CANCELLED,
+                       "nothing was signed; to leave the VMs where they are, use --no-return");
     if (sign_post(cli, signer, json_incref(command), path, &answer, err) < 0) {
         /* A script repeats the command after a timeout, and needs the result of the first one. */
         if (!wait->given || !are_restored(cli, &hosts, returns, err))
@@ -209,7 +210,7 @@ static int wait_until_ready(struct progress_watch *watch, bool force, struct err
 struct order_args {
     struct sign_args sign;
     struct wait_args wait;
-    bool force, no_return, returns, dry_run;
+    bool force, no_return, returns;
 };
 
 static bool should_all_stay_empty(const struct cli *cli)
@@ -230,8 +231,7 @@ static int give(struct cli *cli, const struct order *order, struct order_args *a
          restore = strcmp(order->type, "restore") == 0;
     _cleanup_json_ json_t *answer = NULL;
     int rc;
-    if ((rc = wait_check(cli, &a->wait)) != 0 ||
-        (rc = a->dry_run ? sign_check_values(cli, &a->sign) : sign_check(cli, &a->sign)) != 0)
+    if ((rc = wait_check(cli, &a->wait)) != 0 || (rc = sign_check(cli, &a->sign)) != 0)
         return rc;
     if (a->no_return && a->returns)
         return cli_usage(cli, "--return and --no-return exclude each other");
@@ -256,14 +256,10 @@ static int give(struct cli *cli, const struct order *order, struct order_args *a
         progress_watch_warn(&watch);
     if (maintenance && check_empty(cli, a->force, &shut_off, err) < 0)
         return cli_failed(err);
-    if (a->dry_run) {
-        if (command_dry_run(cli, &a->sign, command, a->force, err) < 0)
-            return cli_failed(err);
-        shut_off_print(stdout, shut_off);
-        return 0;
-    }
+    if (a->sign.dry_run)
+        shut_off_print(cli_text_stream(cli), shut_off);
     /* With --no-return, --wait still waits for the host and for the VMs that start again. */
-    bool has_sequel = restore && (!a->no_return || a->wait.given);
+    bool has_sequel = restore && !a->sign.dry_run && (!a->no_return || a->wait.given);
     if (has_sequel && command != NULL)
         return restore_and_return(cli, &a->sign, &a->wait, command, a->force, err) < 0
                    ? cli_failed(err)
@@ -288,9 +284,7 @@ CLI_COMMAND(
     "usage: skein host cordon [--key FILE] [--reason TEXT] HOST...\n\n"
     "Stop placing VMs on the hosts. Running VMs stay. The command also stops a drain that is in\n"
     "progress. Requires the operator or admin role.\n\n",
-    SIGNING_OPTIONS(a.sign),
-    OPTION("--dry-run", a.dry_run, "show the command and the leader's preview, without signing it"),
-    HELP_ENTRY("-o json", "print the agent's response"),
+    SIGNING_OPTIONS(a.sign), HELP_ENTRY("-o json", "print the agent's response"),
     EXAMPLES("  skein host cordon --reason \"testing a new kernel\" hv3\n"))
 {
     return give(cli, &orders[0], &a, err);
@@ -302,9 +296,8 @@ CLI_COMMAND(
     "usage: skein host uncordon [--key FILE] [--reason TEXT] HOST...\n\n"
     "Allow VMs on cordoned hosts again. For a host that is draining or in maintenance, use skein\n"
     "restore instead. Requires the operator or admin role.\n\n",
-    SIGNING_OPTIONS(a.sign),
-    OPTION("--dry-run", a.dry_run, "show the command and the leader's preview, without signing it"),
-    HELP_ENTRY("-o json", "print the agent's response"), EXAMPLES("  skein host uncordon hv3\n"))
+    SIGNING_OPTIONS(a.sign), HELP_ENTRY("-o json", "print the agent's response"),
+    EXAMPLES("  skein host uncordon hv3\n"))
 {
     return give(cli, &orders[1], &a, err);
 }
@@ -320,7 +313,6 @@ CLI_COMMAND(
     "on a host, or if the quorum needs a host. Requires the operator or admin role.\n\n",
     SIGNING_OPTIONS(a.sign),
     OPTION("--force", a.force, "continue in these cases; running VMs are migrated as in a drain"),
-    OPTION("--dry-run", a.dry_run, "show the command and the leader's preview, without signing it"),
     HELP_ENTRY("-o json", "print the agent's response"),
     EXAMPLES("  skein drain --wait hv3 && skein host maintenance hv3\n"))
 {
@@ -339,7 +331,6 @@ CLI_COMMAND(
     OPTION("--no-return", a.no_return, "leave the drained VMs on their current hosts"),
     OPTION("--return", a.returns, "also copy local disks back to a host that sleeps at night"),
     OPTION("--force", a.force, "continue even if a rolling update has failed or is running there"),
-    OPTION("--dry-run", a.dry_run, "show the command and the leader's preview, without signing it"),
     HELP_ENTRY("-o json", "print the agent's response"),
     EXAMPLES("  skein restore hv3\n"
              "  skein restore --no-return hv3 hv4\n"))

@@ -289,8 +289,8 @@ CLI_COMMAND(
     OPTION("--storage DISK=POOL", a.args.place,
            "move one disk of a running VM to another storage pool on the same\n"
            "host; the old file is deleted if nothing else uses it"),
-    HELP_TEXT("Incompatible options are refused.\n\n"), DRY_RUN_OPTION(a.sign),
-    SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait), WIDE_PLAN_ENTRY,
+    HELP_TEXT("Incompatible options are refused.\n\n"), SIGNING_OPTIONS(a.sign),
+    WAIT_OPTION(a.wait), WIDE_PLAN_ENTRY,
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein migrate web1 hv3\n"
              "  skein migrate --reason \"noisy neighbour\" --wait web1 hv3\n"

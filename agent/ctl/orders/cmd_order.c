@@ -159,7 +159,7 @@ static CLI_COMMAND(
            "cover the policy version that has this parameter (repeatable)"),
     OPTION("--name NAME", args.name, "the name of the order (default: the policy's name)"),
     OPTION("--classes LIST", args.classes, "approve only plans of these comma-separated classes"),
-    ORDER_LIMITS_OPTIONS(args.limits), DRY_RUN_OPTION(args.sign), SIGNING_OPTIONS(args.sign),
+    ORDER_LIMITS_OPTIONS(args.limits), SIGNING_OPTIONS(args.sign),
     EXAMPLES(
         "  skein order add --policy-file thermal_relief --moves-per-hour 20\n"
         "  skein order add --policy-file alert_relief --alerts-from alertmanager\n"
@@ -200,8 +200,7 @@ static CLI_COMMAND(
     "migrations. Requires the approver or admin role.\n\n",
     OPTION("--force", args.force,
            "also end the approval of drains, so that a host's shutdown\nstops its VMs"),
-    DRY_RUN_OPTION(args.sign), SIGNING_OPTIONS(args.sign),
-    EXAMPLES("  skein order remove 9c1b7d103f2a\n"))
+    SIGNING_OPTIONS(args.sign), EXAMPLES("  skein order remove 9c1b7d103f2a\n"))
 {
     int rc;
     if ((rc = cli_id(cli, "a standing order", cli->operands[0])) != 0 ||

@@ -2,6 +2,7 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/dry_run.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/preview.h"
@@ -25,7 +26,7 @@ struct start_args {
     struct wait_args wait;
     const char *program, *domain, *parallel, *n_plus, *windows, *timeout, *away, *settle;
     struct drain_fallbacks fallbacks;
-    bool dry_run, force;
+    bool force;
 };
 
 static int put_time(json_t *command, const char *key, const char *option, const char *text,
@@ -139,15 +140,13 @@ static int forecast(const struct cli *cli, const struct start_args *a, json_t *c
     json_object_set(command, "hosts", hosts);
     text_tidy_json(&doc);
     *ret = json_incref(doc);
-    if (cli->format == CLI_JSON && a->dry_run)
-        cli_print_json(doc);
-    else
+    if (cli->format != CLI_JSON || !a->sign.dry_run)
         roll_print_forecast(cli_text_stream(cli), doc);
     const json_t *blocked = json_object_get(doc, "blocked");
     size_t backups = 0;
     JSON_EACH (item, blocked)
         backups += strcmp(text_of(item, "code"), "BACKUP") == 0;
-    if (a->dry_run || a->force || backups == json_array_size(blocked))
+    if (a->sign.dry_run || a->force || backups == json_array_size(blocked))
         return 0;
     int64_t n_plus = number_at(command, "n_plus");
     if (n_plus > 0 && json_find_object_by_string(blocked, "code", "N_PLUS") != NULL)
@@ -183,8 +182,12 @@ static int start(const struct cli *cli, const struct start_args *a, json_t *comm
     _cleanup_json_ json_t *doc = NULL, *answer = NULL;
     int rc;
     if ((rc = put_fallbacks(cli, a, command, err)) < 0 ||
-        (rc = forecast(cli, a, command, &doc, err)) < 0 || a->dry_run ||
-        (rc = sign_roll(cli, a, command, doc, &answer, err)) < 0)
+        (rc = forecast(cli, a, command, &doc, err)) < 0)
+        return rc;
+    if (a->sign.dry_run) /* without a program, there is only the forecast */
+        return dry_run_report(cli, &a->sign, a->program != NULL ? json_incref(command) : NULL, doc,
+                              err);
+    if ((rc = sign_roll(cli, a, command, doc, &answer, err)) < 0)
         return rc;
     if (a->wait.given)
         return roll_follow(cli, wait_limit_ms(&a->wait), err);
@@ -229,11 +232,11 @@ static CLI_COMMAND(
            "restart (shut down, and start after the host's update), or\n"
            "shutdown or suspend (to disk), after which they stay off.\n"
            "VM=WHAT sets the fallback of one VM (repeatable)"),
-    OPTION("--dry-run", a.dry_run, "print the forecast without starting the update"),
+    OPTION("--dry-run", a.sign.dry_run, "print the forecast without starting the update"),
     OPTION("--force", a.force, "start even if some hosts cannot be drained now; they go last"),
     OPTION_MAYBE("--wait[=SECONDS]", a.wait.given, a.wait.seconds,
                  "follow the update; the exit status is 0 only if it completes"),
-    SIGNING_OPTIONS(a.sign),
+    KEY_OPTIONS(a.sign),
     EXAMPLES("  skein roll start --dry-run\n"
              "  skein roll start --program patch --wait\n"
              "  skein roll start --program patch --n-plus 1 --windows \"sun 01:00-05:00\" --key "
@@ -246,7 +249,7 @@ static CLI_COMMAND(
     int rc = wait_check(cli, &a.wait);
     if (rc != 0 || (rc = check_fallbacks(cli, &a.fallbacks)) != 0)
         return rc;
-    if (a.program == NULL && !a.dry_run)
+    if (a.program == NULL && !a.sign.dry_run)
         return cli_usage(
             cli, "--program is missing: specify the name of a program in /etc/skein/hooks/roll");
     if (a.domain != NULL && cli->n_operands > 0)
@@ -254,7 +257,7 @@ static CLI_COMMAND(
     if (put_terms(&a, command, err) < 0)
         return cli_usage(cli, "%s", err->msg);
     a.sign.lifetime_default = (a.windows != NULL ? 8 : 1) * DAY_S;
-    if (!a.dry_run && (rc = sign_check(cli, &a.sign)) != 0)
+    if (!a.sign.dry_run && (rc = sign_check(cli, &a.sign)) != 0)
         return rc;
     return start(cli, &a, command, err) < 0 ? cli_failed(err) : 0;
 }

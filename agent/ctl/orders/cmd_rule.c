@@ -180,7 +180,7 @@ struct rule_args {
     const char *without, *hosts_without, *each, *apart_from;
     const char *weight, *scope, *level, *minimum, *maximum;
     const char *time;
-    bool should, must, off, on, dry_run, force;
+    bool should, must, off, on, force;
 };
 
 /* Names as the agent knows them now, into UUIDs. */
@@ -328,8 +328,6 @@ static CLI_COMMAND(
            "because of licences"),
     OPTION("--force", args.force, "continue even if protected VMs could then not be restarted"),
     SIGNING_OPTIONS(args.sign),
-    OPTION("--dry-run", args.dry_run,
-           "show the command and the leader's preview, without signing it"),
     EXAMPLES("  skein rule add --type anti-affinity --vms db1,db2 db-apart\n"
              "  skein rule add --type keep --vms dongle dongle-stays\n"
              "  skein rule add --type spread --select role=web --minimum 2 web-spread\n"
@@ -347,7 +345,7 @@ static CLI_COMMAND(
         return cli_usage(cli, "--type is missing");
     if (args.vms != NULL ? by_tags : !by_tags && args.each == NULL)
         return cli_usage(cli, "specify either --vms or --select");
-    int rc = args.dry_run ? sign_check_values(cli, &args.sign) : sign_check(cli, &args.sign);
+    int rc = sign_check(cli, &args.sign);
     if (rc != 0)
         return rc;
     if (check_bounds(&args, args.type, err) < 0) /* existing scripts may pass such an option */
@@ -356,10 +354,8 @@ static CLI_COMMAND(
         return cli_failed(err);
     json_object_set_new(rule, "enforcement", json_string(args.should ? "should" : "must"));
     _cleanup_json_ json_t *command = json_pack("{s:s, s:o}", "type", "rule-add", "rule", rule);
-    if (args.dry_run)
-        return command_dry_run(cli, &args.sign, command, args.force, err) < 0 ? cli_failed(err) : 0;
     _cleanup_(freep) char *path = force_prepare(cli, "/v1/rules", command, args.force);
-    if (sign_previewed(cli, &args.sign, TAKE_PTR(command), path, &answer, err) < 0)
+    if (sign_command(cli, &args.sign, TAKE_PTR(command), path, &answer, err) < 0)
         return cli_failed(err);
     cli_print_result(cli, answer, "Added rule %s.\n", cli->operands[0]);
     print_consequences_of_pin(cli, &args);
@@ -455,7 +451,7 @@ static CLI_COMMAND(
     OPTION("--minimum N", args.minimum, "for spread: use at least N failure domains or hosts"),
     OPTION("--maximum N", args.maximum, "for at-most: use at most N hosts or failure domains"),
     OPTION("--force", args.force, "continue even if protected VMs could then not be restarted"),
-    DRY_RUN_OPTION(args.sign), SIGNING_OPTIONS(args.sign),
+    SIGNING_OPTIONS(args.sign),
     EXAMPLES("  skein rule set db-apart --off --for 2h\n"
              "  skein rule set db-apart --should\n"
              "  skein rule set db-apart --vms db1,db2,db3\n"))
@@ -501,7 +497,7 @@ static CLI_COMMAND(cmd_rule_remove, struct sign_args, sign,
                    (.name = "rule remove", .formats = CLI_JSON, .min = 1, .max = 1),
                    "usage: skein rule remove [--key FILE] [--cert FILE] [--reason TEXT] NAME\n\n"
                    "Remove a placement rule. Requires the operator or admin role.\n\n",
-                   DRY_RUN_OPTION(sign), SIGNED_BY(sign),
+                   SIGNED_BY(sign),
                    EXAMPLES("  skein rule remove --reason \"one database now\" db-apart\n"))
 {
     return sign_by_name(cli, &sign, "/v1/rules", "rule-remove", "rule", "Removed");

@@ -3,6 +3,7 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/dry_run.h"
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/preview.h"
 #include "agent/ctl/plan/self_approval.h"
@@ -15,7 +16,7 @@
 struct spread_args {
     struct sign_args sign;
     struct wait_args wait;
-    bool dry_run, no_copy;
+    bool no_copy;
 };
 
 /* ---- the preview ---- */
@@ -102,18 +103,15 @@ static void print_preview(FILE *to, const json_t *preview, bool with_moves)
 
 /* ---- the request ---- */
 
-static int post_request(const struct cli *cli, const struct signer *signer, const json_t *preview,
-                        json_t **ret, struct err *err)
+static json_t *make_command(const json_t *preview)
 {
     json_t *moves = json_array();
     const json_t *planned = json_at(preview, "moves");
     JSON_EACH (move, planned)
         json_array_append_new(moves, json_pack("{s:s, s:s}", "uuid", text_of(move, "uuid"), "to",
                                                text_of(move, "to")));
-    json_t *command = json_pack("{s:s, s:o, s:b}", "type", "spread", "moves", moves, "copy_storage",
-                                count_copies(planned) > 0);
-    msec needed = lifetime_for_work(0, sum_at(planned, "ms"), sum_at(planned, "mib"));
-    return sign_post_for(cli, signer, needed, command, "/v1/migrations", ret, err);
+    return json_pack("{s:s, s:o, s:b}", "type", "spread", "moves", moves, "copy_storage",
+                     count_copies(planned) > 0);
 }
 
 static int request(const struct cli *cli, const struct spread_args *a, const json_t *preview,
@@ -127,7 +125,10 @@ static int request(const struct cli *cli, const struct spread_args *a, const jso
     /* Scripts read the plan's ID from the first line. */
     bool is_for_user = cli->format != CLI_JSON && isatty(STDOUT_FILENO);
     print_preview(is_for_user ? stdout : stderr, preview, !approval.enabled);
-    if (post_request(cli, signer, preview, &answer, err) < 0)
+    const json_t *planned = json_at(preview, "moves");
+    msec needed = lifetime_for_work(0, sum_at(planned, "ms"), sum_at(planned, "mib"));
+    if (sign_post_for(cli, signer, needed, make_command(preview), "/v1/migrations", &answer, err) <
+        0)
         return cli_failed(err);
     return self_approve_request(&approval, answer, &a->wait);
 }
@@ -143,9 +144,9 @@ CLI_COMMAND(
     "role.\n\n"
     "Local disks are copied, unless storage.local is stay. The command says how much it would\n"
     "copy before the plan is approved.\n\n" SELF_APPROVAL_HELP,
-    OPTION("--dry-run", a.dry_run, "show the migrations without requesting them"),
+    OPTION("--dry-run", a.sign.dry_run, "show the migrations without requesting them"),
     OPTION("--no-copy", a.no_copy, "leave the VMs with local disks on their hosts"),
-    SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
+    KEY_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan;\n"
                           "with --dry-run, or if no VM has to move, print the preview"),
     EXAMPLES("  skein vm spread --dry-run\n"
@@ -154,18 +155,23 @@ CLI_COMMAND(
 {
     _cleanup_json_ json_t *preview = NULL;
     int rc = wait_check(cli, &a.wait);
-    if (rc == 0 && !a.dry_run)
+    if (rc == 0 && !a.sign.dry_run)
         rc = sign_check(cli, &a.sign);
     if (rc != 0)
         return rc;
     json_t *question = json_pack("{s:s, s:b}", "kind", "spread", "copy_storage", !a.no_copy);
     if (preview_fetch_plan(cli, question, &preview, err) < 0)
         return cli_failed(err);
-    if (!a.dry_run && json_array_size(json_at(preview, "moves")) > 0)
+    bool moves = json_array_size(json_at(preview, "moves")) > 0;
+    if (moves && !a.sign.dry_run)
         return request(cli, &a, preview, err);
+    if (cli->format != CLI_JSON)
+        print_preview(stdout, preview, true);
+    if (moves)
+        return dry_run_report(cli, &a.sign, make_command(preview), preview, err) < 0
+                   ? cli_failed(err)
+                   : 0;
     if (cli->format == CLI_JSON)
         cli_print_json(preview);
-    else
-        print_preview(stdout, preview, true);
     return 0;
 }

@@ -30,7 +30,7 @@ static int check_kind(const json_t *answer, struct err *err)
 
 /* Chooses the host, and returns the command to sign and the placement's response. */
 static int make_command(const struct cli *cli, const json_t *xml, const char *host, bool force,
-                        json_t **ret, json_t **ret_placed, struct err *err)
+                        bool reserves, json_t **ret, json_t **ret_placed, struct err *err)
 {
     const json_t *placement = json_at(xml, "request"), *source = json_at(xml, "definition");
     _cleanup_json_ json_t *answer = NULL;
@@ -43,6 +43,8 @@ static int make_command(const struct cli *cli, const json_t *xml, const char *ho
     if (json_string_length(source) > DEFINITION_MAX)
         return err_set(err, ERR_LIMIT, "the domain XML is larger than %u KiB",
                        DEFINITION_MAX >> 10);
+    if (!reserves)
+        json_object_set_new(request, "reserve_seconds", json_integer(0));
     if (force)
         json_object_set_new(request, "force", json_true());
     if ((rc = placement_ask(cli, request, &answer, err)) < 0 || (rc = check_kind(answer, err)) < 0)
@@ -106,7 +108,7 @@ static int request_start(const struct cli *cli, const struct signer *signer, jso
     *ret = json_incref(json_at(start, "response"));
     /* The leader can still find no plan after the voters have stored the request and the tags. */
     _cleanup_json_ json_t *undo = list_tag_steps(uuid, before);
-    if (rc < 0 && !wait_is_outage(err) && rc != -ERR_UNKNOWN)
+    if (rc < 0 && !sign_is_dry_run(signer) && !wait_is_outage(err) && rc != -ERR_UNKNOWN)
         batch_post(cli, signer, undo, &ignored);
     return rc;
 }
@@ -173,7 +175,7 @@ CLI_COMMAND(
     if ((a.file != NULL && placement_read_xml(a.file, &xml, err) < 0) ||
         placement_add_tags_to_request(json_at(xml, "request"), a.tags, err) < 0 ||
         sign_open(cli, &a.sign, &signer, err) < 0 ||
-        make_command(cli, xml, a.host, a.force, &command, &placed, err) < 0 ||
+        make_command(cli, xml, a.host, a.force, !a.sign.dry_run, &command, &placed, err) < 0 ||
         (a.privileged && json_object_set_new(command, "privileged", json_true()) < 0) ||
         (seconds > 0 &&
          json_object_set_new(command, "run_for_seconds", json_integer(seconds)) < 0) ||

@@ -301,7 +301,7 @@ static int run(struct cli *cli, struct tag_args *a, const char *kind, struct err
     OPTION("--remove KEY", (a).removals, "remove this tag (repeatable)"),                          \
         OPTION("--force", (a).force,                                                               \
                "continue even if protected VMs could then not be restarted"),                      \
-        DRY_RUN_OPTION((a).sign), SIGNING_OPTIONS((a).sign)
+        SIGNING_OPTIONS((a).sign)
 
 CLI_COMMAND(cmd_vm_tag, struct tag_args, a,
             (.name = "vm tag", .formats = CLI_JSON, .max = OPERANDS_MAX),

@@ -43,6 +43,7 @@ int drain_schedule_read(const char *at, const char *windows, json_t *schedule, s
     if (start > latest)
         return err_set(err, ERR_LIMIT, "a scheduled drain must start within %d days",
                        AHEAD_MAX_DAYS);
+    json_put_string(schedule, "type", "drain-schedule");
     return json_put_string(schedule, "start_at", TIME_TEXT(start));
 }
 
@@ -92,7 +93,6 @@ int drain_schedule_submit(const struct cli *cli, const struct sign_args *sign, j
     _cleanup_json_ json_t *command = drain, *answer = NULL, *orders = NULL;
     _cleanup_(sign_closep) struct signer *signer = NULL;
     json_object_update(command, schedule);
-    json_put_string(command, "type", "drain-schedule");
     if (sign_open(cli, sign, &signer, err) < 0 || cli_get(cli, "/v1/orders", &orders, err) < 0)
         return -(int)err->code;
     const json_t *earlier = find_schedule(json_at(orders, "orders"), command);

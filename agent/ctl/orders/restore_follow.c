@@ -7,35 +7,6 @@
 
 #define PLANNED_MS 12000 /* timeout for a return plan; covers the leader's delay after a drain */
 
-int restore_confirm(const struct self_approval *approval, const struct drain_hosts *hosts,
-                    struct err *err)
-{
-    _cleanup_json_ json_t *doc = NULL;
-    _cleanup_(buf_done) struct buf moves = {0};
-    size_t n = 0;
-    if (!approval->enabled || !approval->ask)
-        return 0;
-    if (cli_call(approval->cli, "/v1/maintenance", NULL, &doc, err) < 0)
-        return -(int)err->code;
-    text_tidy_json(&doc);
-    JSON_EACH (record, json_at(doc, "hosts")) {
-        const char *host = text_at(record, "host");
-        JSON_EACH (vm, json_at(record, "away")) {
-            if (!drain_names(hosts, host) || json_path_is_true(vm, "held"))
-                continue;
-            buf_addf(&moves, "  %s -> %s\n", text_or(vm, "vm", "?"), host);
-            n++;
-        }
-    }
-    if (n == 0)
-        return 0;
-    printf("%zu VM%s back:\n%s", n, n == 1 ? " migrates" : "s migrate", moves.data);
-    if (!confirm("Restore and run these migrations as %s?", sign_name(approval->signer)))
-        return err_set(err, ERR_CANCELLED,
-                       "nothing was signed; to leave the VMs where they are, use --no-return");
-    return 0;
-}
-
 /* Says why VMs stay away. */
 static void print_exception(const json_t *progress)
 {

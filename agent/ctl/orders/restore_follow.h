@@ -5,10 +5,6 @@
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/plan/self_approval.h"
 
-/* Lists the VMs that will migrate back, and asks for confirmation. ERR_CANCELLED: declined. */
-int restore_confirm(const struct self_approval *approval, const struct drain_hosts *hosts,
-                    struct err *err);
-
 /* Approves the plans if approval is enabled, and waits until the VMs are back. Adds the last
  * progress to `answer`. */
 int restore_follow(struct self_approval *approval, const struct drain_hosts *hosts,

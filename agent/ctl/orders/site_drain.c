@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/batch.h"
+#include "agent/ctl/common/dry_run.h"
 #include "agent/ctl/common/output.h"
 #include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/wait_loop.h"
@@ -296,10 +297,10 @@ static int start(const struct cli *cli, const struct site_drain_args *a,
     _cleanup_json_ json_t *doc = NULL;
     warn_of_settings(cli);
     if (forecast(cli, order, a->include_shut_off, &doc, err) < 0 ||
-        show(cli, a, doc, a->dry_run, err) < 0)
+        show(cli, a, doc, false, err) < 0)
         return -(int)err->code;
-    if (a->dry_run)
-        return 0;
+    if (sign->dry_run)
+        return dry_run_report(cli, sign, json_incref(order), doc, err);
     int64_t seconds = (time_at(doc, "ends_at") - time_at(doc, "at")) / 1000;
     _cleanup_(sign_closep) struct signer *signer = NULL;
     if (sign_open(cli, sign, &signer, err) < 0)
@@ -370,12 +371,15 @@ static int pause_drain(const struct cli *cli, const struct site_drain_args *a,
 
 /* ---- the command ---- */
 
-static int check_args(const struct cli *cli, const struct site_drain_args *a, bool starts)
+static int check_args(const struct cli *cli, const struct site_drain_args *a,
+                      const struct sign_args *sign, bool starts)
 {
     if (a->site == NULL)
         return cli_usage(cli, "--site is missing: name the site to drain");
-    if (a->dry_run + a->follow + a->pause + a->report > 1)
-        return cli_usage(cli, "specify only one of --dry-run, --follow, --pause and --report");
+    if (a->follow + a->pause + a->report > 1)
+        return cli_usage(cli, "specify only one of --follow, --pause and --report");
+    if (sign->dry_run && (a->follow || a->report))
+        return cli_usage(cli, "--dry-run cannot be used with --follow or --report");
     if (starts && a->to_site == NULL)
         return cli_usage(cli, "--to-site is missing: name the site that receives the VMs");
     if (a->to_site != NULL && strcmp(a->site, a->to_site) == 0)
@@ -391,7 +395,7 @@ int site_drain_run(const struct cli *cli, const struct site_drain_args *a, struc
 {
     struct err err = {0};
     bool starts = !a->follow && !a->pause && !a->report;
-    int wave_size = SITE_WAVE_SIZE, rc = check_args(cli, a, starts);
+    int wave_size = SITE_WAVE_SIZE, rc = check_args(cli, a, sign, starts);
     if (rc != 0 || (rc = wait_check(cli, wait)) != 0 ||
         (rc = cli_number(cli, "--wave-size", a->wave_size, SITE_WAVE_SIZE_MAX, &wave_size)) != 0)
         return rc;
@@ -399,9 +403,9 @@ int site_drain_run(const struct cli *cli, const struct site_drain_args *a, struc
         sign->lifetime_default = LIFETIME_S;
         sign->lifetime_max = LIFETIME_S + DAY_S;
     }
-    if ((a->pause || (starts && !a->dry_run)) && (rc = sign_check(cli, sign)) != 0)
+    if ((a->pause || (starts && !sign->dry_run)) && (rc = sign_check(cli, sign)) != 0)
         return rc;
-    if (starts && !a->dry_run && !sign->yes && !isatty(STDIN_FILENO))
+    if (starts && !sign->dry_run && !sign->yes && !isatty(STDIN_FILENO))
         return cli_usage(cli, "cannot ask for confirmation without a terminal; use --yes");
     _cleanup_json_ json_t *order =
         json_pack("{s:s, s:s, s:s*, s:i, s:s*}", "type", SITE_DRAIN_TYPE, "site", a->site,

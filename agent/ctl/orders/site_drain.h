@@ -10,7 +10,7 @@
 
 struct site_drain_args {
     const char *site, *to_site, *wave_size, *together, *page;
-    bool dry_run, follow, pause, report, include_shut_off;
+    bool follow, pause, report, include_shut_off;
 };
 
 /* Returns the exit status. */

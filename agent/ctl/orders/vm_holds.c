@@ -111,7 +111,7 @@ int vm_holds_sign(const struct cli *cli, const struct sign_args *sign, json_t *t
         return -(int)err->code;
     json_t *command = make_command(text_of(terms, "type"), vms);
     json_object_update(command, owned);
-    return sign_previewed(cli, sign, command, path, ret, err);
+    return sign_command(cli, sign, command, path, ret, err);
 }
 
 int vm_holds_end_cooldowns_on_host(const struct cli *cli, const struct sign_args *sign,
@@ -179,8 +179,8 @@ int vm_holds_release(const struct cli *cli, const struct sign_args *sign, struct
         }
     }
     if (json_array_size(releases) > 0 &&
-        sign_previewed(cli, sign, make_command("release-all", releases), "/v1/holds", &answer,
-                       err) < 0)
+        sign_command(cli, sign, make_command("release-all", releases), "/v1/holds", &answer, err) <
+            0)
         return cli_failed(err);
     if (answer != NULL && cli->format == CLI_JSON)
         cli_print_json(answer);

@@ -16,7 +16,6 @@
 struct rollback_args {
     struct sign_args sign;
     struct wait_args wait;
-    bool dry_run;
 };
 
 static bool has_succeeded(const json_t *doc, const char *action)
@@ -75,9 +74,9 @@ static int request(const struct cli *cli, const struct rollback_args *args, stru
     _cleanup_json_ json_t *command =
         json_pack("{s:s, s:s%, s:s, s:O}", "type", "rollback", "plan", digest,
                   (size_t)(PLAN_ID_SIZE - 1), "digest", digest, "moves", moves);
-    /* Only a dry run ends with the preview's refusal, because the plan gives the exact reason. */
-    rc = command_preview_unsigned(cli, command, err);
-    if (args->dry_run || (rc = sign_open(cli, &args->sign, signer, err)) < 0)
+    if (!args->sign.dry_run) /* the signed command gets the exact reason for a refusal */
+        command_preview_unsigned(cli, command, &(struct err){0});
+    if ((rc = sign_open(cli, &args->sign, signer, err)) < 0)
         return rc;
     if (!args->sign.yes && !confirm("roll back plan %.12s as %s?", digest, sign_name(*signer)))
         return err_set(err, ERR_CANCELLED, "nothing was signed");
@@ -99,9 +98,7 @@ CLI_COMMAND(
     "self-approval, the command shows the new plan and asks whether to run it. In a script, use\n"
     "--yes --wait for the same result.\n\n"
     "If VMs return to a site that is being drained, the request pauses that drain.\n\n",
-    SIGNING_OPTIONS(args.sign),
-    OPTION("--dry-run", args.dry_run, "show the migrations without requesting them"),
-    WAIT_OPTION(args.wait),
+    SIGNING_OPTIONS(args.sign), WAIT_OPTION(args.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein plan rollback --dry-run 3f2a9c1b7d10\n"
              "  skein plan rollback --wait 3f2a9c1b7d10\n"))
@@ -109,15 +106,13 @@ CLI_COMMAND(
     _cleanup_json_ json_t *answer = NULL;
     int rc;
     if ((rc = cli_plan_id(cli, cli->operands[0])) != 0 || (rc = wait_check(cli, &args.wait)) != 0 ||
-        (!args.dry_run && (rc = sign_check(cli, &args.sign)) != 0))
+        (rc = sign_check(cli, &args.sign)) != 0)
         return rc;
-    if (!args.sign.yes && !args.dry_run && !isatty(STDIN_FILENO))
+    if (!args.sign.yes && !isatty(STDIN_FILENO))
         return cli_usage(cli, "cannot ask for confirmation without a terminal; use --yes");
     _cleanup_(sign_closep) struct signer *signer = NULL;
     if (request(cli, &args, &signer, &answer, err) < 0)
         return cli_failed(err);
-    if (args.dry_run)
-        return 0;
     if (strcmp(text_or(answer, "state", "?"), "PENDING_APPROVAL") != 0)
         return wait_answered(cli, answer, false, &args.wait);
     struct self_approval approval = self_approval_open(cli, signer, &args.sign, &args.wait);

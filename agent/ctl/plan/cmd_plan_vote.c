@@ -3,6 +3,7 @@
  * and characters that a terminal would hide or obey are printed as escapes. */
 #include <unistd.h>
 
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"
@@ -41,7 +42,7 @@ static bool is_included_in_earlier_approval(const json_t *doc, const struct sign
 }
 
 static int sign_vote(const struct cli *cli, const struct verb *verb, const struct vote_args *args,
-                     char ret_digest[HASH_HEX_SIZE], bool *ret_drain, json_t **ret, struct err *err)
+                     char ret_digest[HASH_HEX_SIZE], json_t **ret, struct err *err)
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
     _cleanup_json_ json_t *doc = NULL;
@@ -50,32 +51,33 @@ static int sign_vote(const struct cli *cli, const struct verb *verb, const struc
         return rc;
     if (args->this_plan_only || strcmp(verb->type, "approve") != 0)
         json_object_del(json_object_get(doc, "gate"), "later_plans");
-    *ret_drain = json_path_equals(doc, "body.class", "drain");
     FILE *output = cli_text_stream(cli);
     msec needed = 0;
     plan_view(output, doc, cli->format == CLI_WIDE);
     fflush(stdout);
     if ((rc = sign_open(cli, &args->sign, &signer, err)) < 0)
         return rc;
-    if (strcmp(verb->type, "approve") == 0 && is_included_in_earlier_approval(doc, signer)) {
+    bool approves = strcmp(verb->type, "approve") == 0 && !args->sign.dry_run;
+    if (approves && is_included_in_earlier_approval(doc, signer)) {
         *ret = json_pack("{s:s, s:s, s:s, s:s, s:s}", "plan", text_of(doc, "id"), "verdict",
                          verb->type, "person", sign_name(signer), "state", text_of(doc, "state"),
                          "reason", text_of(doc, "reason"));
         return 0;
     }
-    if (strcmp(verb->type, "approve") == 0)
+    if (approves)
         needed = plan_announce_approval(output, doc, signer, &(msec){0});
+    _cleanup_json_ json_t *command = plan_make_vote(verb->type, doc, ret_digest, args->rollback);
+    json_put_text(command, "ticket", args->ticket);
+    if (!args->sign.dry_run) /* the signed command gets the refusal, which the audit log records */
+        command_preview_unsigned(cli, command, &(struct err){0});
     if (!args->sign.yes &&
         !confirm("%s plan %.12s as %s?", verb->type, ret_digest, sign_name(signer)))
         return err_set(err, ERR_CANCELLED, "nothing was signed");
     _cleanup_(freep) char *to = xasprintf("/v1/plans/%.12s/%s", ret_digest, verb->path);
-    json_t *command = plan_make_vote(verb->type, doc, ret_digest, args->rollback);
-    json_put_text(command, "ticket", args->ticket);
-    return sign_post_for(cli, signer, needed, command, to, ret, err);
+    return sign_post_for(cli, signer, needed, TAKE_PTR(command), to, ret, err);
 }
 
-static void say_done(const struct cli *cli, const struct verb *verb, bool drain, bool follows,
-                     json_t *answer)
+static void say_done(const struct cli *cli, const struct verb *verb, bool follows, json_t *answer)
 {
     _cleanup_json_ json_t *tidy = json_incref(answer);
     if (cli_print_or_tidy(cli, &tidy))
@@ -96,17 +98,12 @@ static void say_done(const struct cli *cli, const struct verb *verb, bool drain,
     bool cancels = strcmp(verb->type, "cancel") == 0;
     if (cancels && plan_has_ended(state) && strcmp(state, verb->end) != 0)
         printf("the plan had ended; its alarm clears for each VM that is on neither host\n");
-    else if (cancels && drain)
-        printf(
-            "the drain continues with a new plan; to end it, run skein host cordon HOST or skein "
-            "restore HOST\n");
 }
 
 static int vote(struct cli *cli, const struct verb *verb, struct vote_args *args, struct err *err)
 {
     _cleanup_json_ json_t *answer = NULL;
     char digest[HASH_HEX_SIZE];
-    bool drain = false;
     args->wait.wanted = verb->end;
     if ((args->rollback || args->ticket != NULL) && strcmp(verb->type, "approve") != 0)
         return cli_usage(cli, "--rollback and --ticket can only be used with skein plan approve");
@@ -116,10 +113,10 @@ static int vote(struct cli *cli, const struct verb *verb, struct vote_args *args
         return rc;
     if (!args->sign.yes && !isatty(STDIN_FILENO))
         return cli_usage(cli, "cannot ask for confirmation without a terminal; use --yes");
-    if (sign_vote(cli, verb, args, digest, &drain, &answer, err) < 0)
+    if (sign_vote(cli, verb, args, digest, &answer, err) < 0)
         return cli_failed(err);
     if (!args->wait.given || cli->format != CLI_JSON)
-        say_done(cli, verb, drain, args->wait.given, answer);
+        say_done(cli, verb, args->wait.given, answer);
     digest[PLAN_ID_SIZE - 1] = '\0';
     return args->wait.given ? wait_for_plan(cli, digest, &args->wait) : 0;
 }

@@ -3,6 +3,7 @@
 #include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/plan/plan_view.h"
+#include "agent/ctl/show/text.h"
 #include "planner/core/plan/plan_doc.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
@@ -83,7 +84,7 @@ static int submit_together(struct self_approval *a, const json_t *steps, struct 
     int rc = post(a, steps, err);
     JSON_EACH (step, steps) {
         json_t *subject = json_at(step, "subject");
-        if (rc < 0 && subject == NULL)
+        if (rc < 0 && (subject == NULL || sign_is_dry_run(a->signer)))
             return rc;
         if (rc == 0 && subject != NULL && add_approval(a, step, approvals, err) < 0)
             json_put_string(subject, "error", err->msg);
@@ -110,9 +111,14 @@ int plan_requests_submit(struct self_approval *approval, const json_t *steps, st
     _cleanup_json_ json_t *part = json_array();
     size_t max =
         json_array_size(steps) > 1 && !cluster_is_upgrading(approval->cli) ? REQUESTS_MAX : 1;
+    bool is_dry_run = sign_is_dry_run(approval->signer);
+    if (is_dry_run && json_array_size(steps) > 1) /* it ends with the first part */
+        max = SIZE_MAX;
     JSON_EACH_AT (i, step, steps) {
         if (max == 1 || !is_refused(approval->cli, step))
             json_array_append(part, step);
+        else if (is_dry_run)
+            text_print_line(stderr, "warning: left out: %s", text_of(step, "subject.error"));
         if (json_array_size(part) < max && i + 1 < json_array_size(steps))
             continue;
         if (submit_together(approval, part, err) < 0)

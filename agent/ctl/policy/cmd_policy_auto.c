@@ -383,7 +383,7 @@ CLI_COMMAND(
            "approve only the plans that respond to a cooling failure\n"
            "(default limit: 1000 migrations per hour)"),
     OPTION("--reset-limits", args.reset, "do not copy the limits of the last standing order"),
-    ORDER_LIMITS_OPTIONS(args.limits), DRY_RUN_OPTION(args.sign), SIGNING_OPTIONS(args.sign),
+    ORDER_LIMITS_OPTIONS(args.limits), SIGNING_OPTIONS(args.sign),
     EXAMPLES("  skein policy auto thermal_relief\n"
              "  skein policy auto --param limit=70 --moves-per-hour 20 thermal_relief\n"
              "  skein policy auto --emergencies thermal_relief\n"
@@ -493,7 +493,7 @@ CLI_COMMAND(
            "first activate the shipped version, with the stored parameters"),
     OPTION("--force", args.force,
            "also end the approval of drains, so that a host's shutdown\nstops its VMs"),
-    DRY_RUN_OPTION(args.sign), SIGNED_BY(args.sign),
+    SIGNED_BY(args.sign),
     EXAMPLES("  skein policy manual --reason \"change freeze\" thermal_relief\n"))
 {
     _cleanup_json_ json_t *removed = json_array();

@@ -1,4 +1,5 @@
 /* skein policy list, shadow, promote, revert: the versions of policies that the cluster holds. */
+#include "agent/ctl/common/batch.h"
 #include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/params.h"
@@ -13,6 +14,7 @@
 #include "planner/worker/worker.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 #define SOURCE_MAX (128u << 10) /* what the voters hold of one policy */
 
@@ -348,18 +350,25 @@ static void warn_of_slips(const struct policy_version *v)
         fprintf(stderr, "warning: %s\n", err.msg);
 }
 
-/* Signs it and posts it. */
-static int send_version(const struct cli *cli, const struct sign_args *sign, const char *type,
-                        const struct policy_version *v, bool with_source, json_t **ret,
-                        struct err *err)
+static int make_version_command(const char *type, const struct policy_version *v, bool with_source,
+                                json_t **ret, struct err *err)
 {
     warn_of_slips(v);
     json_t *source = with_source ? json_stringn(v->source, v->len) : NULL;
     if (with_source && source == NULL)
         return err_set(err, ERR_INVALID, "policy %s: its text is not UTF-8", v->name);
-    json_t *command = json_pack("{s:s, s:s, s:s, s:o*}", "type", type, "policy", v->name, "digest",
-                                v->digest, "source", source);
-    return sign_previewed(cli, sign, command, "/v1/policies", ret, err);
+    *ret = json_pack("{s:s, s:s, s:s, s:o*}", "type", type, "policy", v->name, "digest", v->digest,
+                     "source", source);
+    return 0;
+}
+
+static int send_version(const struct cli *cli, const struct sign_args *sign, const char *type,
+                        const struct policy_version *v, bool with_source, json_t **ret,
+                        struct err *err)
+{
+    json_t *command = NULL;
+    int rc = make_version_command(type, v, with_source, &command, err);
+    return rc < 0 ? rc : sign_command(cli, sign, command, "/v1/policies", ret, err);
 }
 
 static void print_done(const struct cli *cli, const json_t *answer, const char *done)
@@ -385,17 +394,30 @@ static int operand_check(const struct cli *cli, bool *ret_file)
     return 0;
 }
 
-/* Switches a policy that is off to shadow mode, so that its new shadow version is evaluated. */
-static int shadow_if_off(const struct cli *cli, const struct sign_args *sign, const char *name,
-                         struct err *err)
+/* A policy that is off is switched to shadow mode with the same signature, so that the new version
+ * is evaluated. */
+static int send_shadow(const struct cli *cli, const struct sign_args *sign,
+                       const struct policy_version *v, json_t **ret, struct err *err)
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
-    _cleanup_json_ json_t *record = NULL;
-    int rc = order_limits_record(cli, name, &record, err);
-    if (rc < 0 || !json_path_equals(record, "state", "off") ||
-        (rc = sign_open(cli, sign, &signer, err)) < 0)
-        return rc;
-    return policy_send_automation_level_command(cli, signer, name, "shadow", err);
+    _cleanup_json_ json_t *record = NULL, *steps = json_array();
+    json_t *command = NULL;
+    if (order_limits_record(cli, v->name, &record, err) < 0)
+        return -(int)err->code;
+    if (!json_path_equals(record, "state", "off"))
+        return send_version(cli, sign, "policy-shadow", v, true, ret, err);
+    if (make_version_command("policy-shadow", v, true, &command, err) < 0)
+        return -(int)err->code;
+    json_put_text(command, "expected", text_at(record, "revision"));
+    batch_add(steps, "/v1/policies", command);
+    batch_add(
+        steps, "/v1/policies",
+        json_pack("{s:s, s:s, s:s}", "type", "policy-switch", "policy", v->name, "to", "shadow"));
+    if (sign_open(cli, sign, &signer, err) < 0 || batch_post(cli, signer, steps, err) < 0)
+        return -(int)err->code;
+    *ret = json_pack("{s:s, s:s, s:s, s:s, s:b}", "order", "policy-shadow", "person",
+                     sign_name(signer), "policy", v->name, "digest", v->digest, "changed", true);
+    return 0;
 }
 
 struct version_args {
@@ -434,8 +456,7 @@ CLI_COMMAND(
         return policy_deactivate(cli, &a.sign, "shadow", err);
     if ((file ? policy_version_of_file(cli->operands[0], &params, &v, err)
               : version_held(cli, cli->operands[0], held_active, &params, &v, &file, err)) < 0 ||
-        send_version(cli, &a.sign, "policy-shadow", &v, true, &answer, err) < 0 ||
-        shadow_if_off(cli, &a.sign, v.name, err) < 0)
+        send_shadow(cli, &a.sign, &v, &answer, err) < 0)
         return cli_failed(err);
     print_done(cli, answer, "is in shadow");
     return 0;

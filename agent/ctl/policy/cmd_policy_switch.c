@@ -60,8 +60,7 @@ CLI_COMMAND(
     "Switch a policy off. It is no longer evaluated, and its plans start no further migrations.\n"
     "The policy keeps its version, its parameters and the limits of its automation. Requires the\n"
     "operator, approver or admin role.\n\n",
-    DRY_RUN_OPTION(sign), SIGNED_BY(sign),
-    EXAMPLES("  skein policy off --reason \"moves too much\" balance\n"))
+    SIGNED_BY(sign), EXAMPLES("  skein policy off --reason \"moves too much\" balance\n"))
 {
     _cleanup_json_ json_t *record = NULL;
     if (order_limits_record(cli, cli->operands[0], &record, err) < 0)
@@ -91,8 +90,7 @@ CLI_COMMAND(
     "plans\n"
     "of policies start no further ones. Users' migrations, drains, rolling updates and high\n"
     "availability keep working. Requires the operator, approver or admin role.\n\n",
-    DRY_RUN_OPTION(sign), SIGNED_BY(sign),
-    EXAMPLES("  skein policy pause --reason \"storage incident\"\n"))
+    SIGNED_BY(sign), EXAMPLES("  skein policy pause --reason \"storage incident\"\n"))
 {
     int rc = sign_for_all(cli, &sign, "policy-pause",
                           "All policies are paused until you run: skein policy resume", err);
@@ -108,7 +106,7 @@ CLI_COMMAND(
     "usage: skein policy resume [--reason TEXT]\n\n"
     "End skein policy pause. Each policy continues in the state that it had. Only the user who\n"
     "paused the policies, or an admin, can resume them.\n\n",
-    DRY_RUN_OPTION(sign), SIGNED_BY(sign), EXAMPLES("  skein policy resume\n"))
+    SIGNED_BY(sign), EXAMPLES("  skein policy resume\n"))
 {
     return sign_for_all(cli, &sign, "policy-resume", "The policies are resumed.", err);
 }

@@ -1,7 +1,9 @@
 /* skein power status and skein power disable. */
+#include "agent/ctl/common/batch.h"
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/policy/cmd_policy.h"
+#include "agent/ctl/common/dry_run.h"
 #include "agent/ctl/policy/policy_values.h"
 #include "agent/ctl/power/commands.h"
 #include "agent/ctl/power/wake_tests.h"
@@ -103,7 +105,7 @@ static CLI_PLAIN_COMMAND(cmd_power_status, (.name = "power status", .formats = C
 
 struct disable_args {
     struct sign_args sign;
-    bool keep_voters, dry_run;
+    bool keep_voters;
 };
 
 static int list_sleepers(const struct steps *s, json_t *names, struct err *err)
@@ -130,42 +132,48 @@ static int plan_disabling(const struct steps *s, const struct disable_args *a, j
         json_find_object_by_string(json_at(config, "settings"), "key", "raft.wanted");
     bool resets = !a->keep_voters && json_path_equals(voters, "source", "cluster") &&
                   json_path_equals(voters, "value", "3");
-    *ret =
-        json_pack("{s:b, s:O, s:O, s:o, s:b}", "dry_run", a->dry_run, "policies", policies, "wake",
-                  sleepers, "restore", wake_tests_list_interrupted(s->cli), "reset_voters", resets);
+    *ret = json_pack("{s:b, s:O, s:O, s:o, s:b}", "dry_run", a->sign.dry_run, "policies", policies,
+                     "wake", sleepers, "restore", wake_tests_list_interrupted(s->cli),
+                     "reset_voters", resets);
     const json_t *estimate =
         json_find_object_by_string(json_at(config, "settings"), "key", ENERGY_ESTIMATE_KEY);
     json_put_flag(*ret, "reset_estimate", json_path_equals(estimate, "source", "cluster"));
     return 0;
 }
 
-/* Returns one line for each change. To be freed. */
-static char *describe_changes(const json_t *changes)
+static json_t *make_removal(const char *key)
 {
-    struct buf text = {0};
-    JSON_EACH_MEMBER (name, mode, json_at(changes, "policies"))
-        buf_addf(&text, "  - Switch the policy %s off.\n", name);
-    JSON_EACH (host, json_at(changes, "wake"))
-        buf_addf(&text, "  - Wake %s.\n", json_string_value(host));
-    JSON_EACH (host, json_at(changes, "restore"))
-        buf_addf(&text, "  - Restore %s, whose wake test was interrupted.\n",
-                 json_string_value(host));
-    if (json_path_is_true(changes, "reset_voters"))
-        buf_adds(&text, "  - Return to the default number of voters.\n");
-    if (json_path_is_true(changes, "reset_estimate"))
-        buf_adds(&text, "  - Stop comparing the nights with the estimate.\n");
-    return buf_take(&text);
+    return json_pack("{s:s, s:{s:n}}", "type", "config-set", "values", key);
 }
 
-static int switch_policies_off(const struct steps *s, const json_t *policies, struct err *err)
+/* Returns the steps that end power saving with one signature. */
+static json_t *list_switches(const json_t *changes)
 {
-    _cleanup_(sign_closep) struct signer *signer = NULL;
-    if (sign_open(s->cli, &s->sign, &signer, err) < 0)
-        return -(int)err->code;
-    JSON_EACH_MEMBER (name, mode, policies)
-        if (policy_send_automation_level_command(s->cli, signer, name, "off", err) < 0)
-            return -(int)err->code;
-    return 0;
+    json_t *steps = json_array();
+    JSON_EACH_MEMBER (name, mode, json_at(changes, "policies"))
+        batch_add(
+            steps, "/v1/policies",
+            json_pack("{s:s, s:s, s:s}", "type", "policy-switch", "policy", name, "to", "off"));
+    if (json_path_is_true(changes, "reset_estimate"))
+        batch_add(steps, "/v1/config", make_removal(ENERGY_ESTIMATE_KEY));
+    return steps;
+}
+
+/* Adds the commands that follow, each of which needs the result of the last one. */
+static json_t *list_commands(const json_t *changes)
+{
+    _cleanup_json_ json_t *switches = list_switches(changes);
+    json_t *commands = json_array();
+    JSON_EACH (step, switches)
+        json_array_append(commands, json_at(step, "command"));
+    JSON_EACH (host, json_at(changes, "wake"))
+        json_array_append_new(commands, json_pack("{s:s, s:O}", "type", "wake", "host", host));
+    JSON_EACH (host, json_at(changes, "restore"))
+        json_array_append_new(commands,
+                              json_pack("{s:s, s:[O]}", "type", "restore", "hosts", host));
+    if (json_path_is_true(changes, "reset_voters"))
+        json_array_append_new(commands, make_removal("raft.wanted"));
+    return commands;
 }
 
 static bool is_running_for(const json_t *plan, const void *policies)
@@ -176,8 +184,12 @@ static bool is_running_for(const json_t *plan, const void *policies)
 
 static int disable(const struct steps *s, const json_t *changes, struct err *err)
 {
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    _cleanup_json_ json_t *switches = list_switches(changes);
+    if (sign_open(s->cli, &s->sign, &signer, err) < 0)
+        return -(int)err->code;
     /* A standby that has already begun cannot be cancelled, and its host must be woken too. */
-    if (switch_policies_off(s, json_at(changes, "policies"), err) < 0 ||
+    if (batch_post(s->cli, signer, switches, err) < 0 ||
         steps_follow_plans(s, is_running_for, json_at(changes, "policies"), err) < 0 ||
         list_sleepers(s, json_at(changes, "wake"), err) < 0 ||
         steps_wake(s, json_at(changes, "wake"), err) < 0)
@@ -185,8 +197,6 @@ static int disable(const struct steps *s, const json_t *changes, struct err *err
     JSON_EACH (host, json_at(changes, "restore"))
         if (!steps_run(s, cmd_restore, json_pack("[s, s, O]", "restore", "--wait", host)))
             return err_set(err, ERR_UNAVAILABLE, "cannot restore %s", json_string_value(host));
-    if (steps_unset(s, ENERGY_ESTIMATE_KEY, err) < 0)
-        return -(int)err->code;
     return json_path_is_true(changes, "reset_voters") ? steps_unset(s, "raft.wanted", err) : 0;
 }
 
@@ -197,23 +207,23 @@ static CLI_COMMAND(
     "return to the default number of voters. The BMCs and the results of the wake tests are\n"
     "kept, and the VMs stay where they are. Requires the admin role.\n\n",
     OPTION("--keep-voters", a.keep_voters, "keep the cluster setting raft.wanted"),
-    OPTION("--dry-run", a.dry_run, "show the changes without making them"), SIGNING_OPTIONS(a.sign),
-    EXAMPLES("  skein power disable\n"))
+    OPTION("--dry-run", a.sign.dry_run, "show the changes without making them"),
+    KEY_OPTIONS(a.sign), EXAMPLES("  skein power disable\n"))
 {
     _cleanup_json_ json_t *changes = NULL;
-    int status = a.dry_run ? sign_check_values(cli, &a.sign) : sign_check(cli, &a.sign);
+    int status = a.sign.dry_run ? sign_check_values(cli, &a.sign) : sign_check(cli, &a.sign);
     struct steps s = {.cli = cli, .sign = a.sign};
     if (status != 0)
         return status;
     if (plan_disabling(&s, &a, &changes, err) < 0)
         return cli_failed(err);
-    _cleanup_(freep) char *text = describe_changes(changes);
-    if (text[0] == '\0')
+    _cleanup_json_ json_t *commands = list_commands(changes);
+    if (json_array_size(commands) == 0)
         return cli_print_result(cli, changes, "Power saving is already off.\n");
-    steps_print(&s, "Changes:\n%s", text);
-    if (a.dry_run)
-        return cli_print_result(cli, changes, "Nothing was changed.\n");
-    if ((status = sign_prompt_for_confirmation(cli, &a.sign, "Switch power saving off?")) != 0)
+    if (a.sign.dry_run)
+        return dry_run_report(cli, &a.sign, TAKE_PTR(commands), changes, err) < 0 ? cli_failed(err)
+                                                                                  : 0;
+    if ((status = command_confirm(cli, &a.sign, commands, "Switch power saving off?")) != 0)
         return status;
     s.sign.yes = true;
     if (disable(&s, changes, err) < 0)

@@ -173,7 +173,7 @@ static int store_settings(const struct enabling *e, struct err *err)
     sign.yes = true;
     if (!json_is_object(command))
         return 0;
-    if (sign_previewed(e->steps.cli, &sign, json_deep_copy(command), "/v1/config", &response, err) <
+    if (sign_command(e->steps.cli, &sign, json_deep_copy(command), "/v1/config", &response, err) <
         0)
         return err_wrap(err, "cannot change the settings");
     storage_warn_if_copies_are_allowed(json_at(command, "values"));
@@ -341,7 +341,7 @@ CLI_COMMAND(
     OPTION("--copy-disks", a.copy_disks,
            "copy local disks to empty a host (default: ask, or no with --yes)"),
     OPTION("--dry-run", a.dry_run, "show the saving and the changes, without changing anything"),
-    OPTION("--verbose", a.verbose, "show each plan and migration"), SIGNING_OPTIONS(a.sign),
+    OPTION("--verbose", a.verbose, "show each plan and migration"), KEY_OPTIONS(a.sign),
     EXAMPLES("  skein power enable --dry-run\n"
              "  skein power enable --yes --copy-disks --param reserve=standby\n"
              "  skein power enable --from 20:00 --to 06:00 --zone Europe/Berlin\n"))

@@ -43,7 +43,7 @@ static int set_end(const struct cli *cli, struct sign_args sign, const char *unt
     json_t *command =
         json_pack("{s:s, s:{s:s?}}", "type", "config-set", "values", ENERGY_PAUSE_KEY, until);
     sign.yes = true;
-    return sign_previewed(cli, &sign, command, "/v1/config", &response, err);
+    return sign_command(cli, &sign, command, "/v1/config", &response, err);
 }
 
 CLI_COMMAND(
@@ -56,8 +56,7 @@ CLI_COMMAND(
     "air\n"
     "or has the tag standby=keep. Requires the admin role.\n\n",
     OPTION("--until TIME", a.until, "the end, such as 08:00, \"mon 06:00\" or 2027-03-01"),
-    OPTION("--for TIME", a.duration, "the duration, such as 12h or 3d"), DRY_RUN_OPTION(a.sign),
-    SIGNING_OPTIONS(a.sign),
+    OPTION("--for TIME", a.duration, "the duration, such as 12h or 3d"), SIGNING_OPTIONS(a.sign),
     EXAMPLES("  skein power pause --until 08:00    # skip the coming night\n"
              "  skein power pause --for 3d --reason \"month-end batch\"\n"))
 {
@@ -81,7 +80,7 @@ CLI_COMMAND(
 CLI_COMMAND(cmd_power_resume, struct pause_args, a, (.name = "power resume", .formats = CLI_JSON),
             "usage: skein power resume\n\n"
             "End a pause of power saving early. Requires the admin role.\n\n",
-            DRY_RUN_OPTION(a.sign), SIGNING_OPTIONS(a.sign), EXAMPLES("  skein power resume\n"))
+            SIGNING_OPTIONS(a.sign), EXAMPLES("  skein power resume\n"))
 {
     int status = sign_check(cli, &a.sign);
     if (status != 0)

@@ -1,9 +1,10 @@
 /* skein power wake-on-lan: lets hosts without a BMC sleep, after a check of their cards. */
 #include "agent/ctl/common/declare.h"
-#include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/dry_run.h"
 #include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/power/commands.h"
 #include "agent/ctl/power/steps.h"
+#include "planner/core/model/tag_key.h"
 #include "planner/core/model/tag_values.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -15,7 +16,7 @@
 
 struct wake_on_lan_args {
     struct sign_args sign;
-    bool dry_run, remove;
+    bool remove;
 };
 
 static const json_t *find_row(const json_t *response, const char *host)
@@ -76,13 +77,14 @@ static int list_cards(const struct steps *s, json_t *cards, struct err *err)
     return 0;
 }
 
-static bool set_tags(const struct steps *s, const json_t *cards, const char *change)
+static json_t *make_command(const json_t *cards, bool removes)
 {
-    json_t *words = json_pack("[s]", "tag");
-    JSON_EACH (row, cards)
-        json_array_append_new(words, json_sprintf("host/%s", text_of(row, "host")));
-    json_array_append_new(words, json_string(change));
-    return steps_run(s, cmd_host_tag, words);
+    json_t *values = json_object();
+    JSON_EACH (row, cards) {
+        _cleanup_(freep) char *key = tag_setting(TAG_HOST, text_of(row, "host"), TAG_WAKE_ON_LAN);
+        json_object_set_new(values, key, removes ? json_null() : json_string(TAG_WAKE_ON_LAN_ON));
+    }
+    return json_pack("{s:s, s:o}", "type", "config-set", "values", values);
 }
 
 static bool are_cards_used(const json_t *response, const void *cards)
@@ -99,8 +101,6 @@ static int use_cards(const struct steps *s, const json_t *result)
     const json_t *cards = json_at(result, "hosts");
     const struct wait_loop loop = {.limit = REPORT_TIMEOUT_MS};
     struct err late;
-    if (!set_tags(s, cards, TAG_WAKE_ON_LAN "=" TAG_WAKE_ON_LAN_ON))
-        return 1;
     if (wait_for_response(loop, s->cli, CARDS_PATH, are_cards_used, cards, NULL, &late) < 0)
         steps_print(s, "A host that is not running adopts the setting when it returns.\n");
     JSON_EACH (row, cards)
@@ -113,10 +113,7 @@ static int use_cards(const struct steps *s, const json_t *result)
 
 static int stop_using_cards(const struct steps *s, const json_t *result)
 {
-    const json_t *cards = json_at(result, "hosts");
-    if (!set_tags(s, cards, "--remove=" TAG_WAKE_ON_LAN))
-        return 1;
-    JSON_EACH (row, cards)
+    JSON_EACH (row, json_at(result, "hosts"))
         json_object_del(row, "wake_on_lan");
     return cli_print_result(s->cli, result,
                             "Wake-on-LAN is off, unless a host's agent.conf selects it.\n");
@@ -131,15 +128,15 @@ CLI_COMMAND(
     "a bridge or bond, and enables wake-on-LAN on it before each standby. The other hosts of its\n"
     "subnet send the packet. If one of the hosts could not be woken, the command changes nothing.\n"
     "A host sleeps only after it has passed the wake test of skein power enable.\n\n",
-    OPTION("--dry-run", a.dry_run, "check the cards without changing anything"),
-    OPTION("--remove", a.remove, "stop using wake-on-LAN for these hosts"), SIGNING_OPTIONS(a.sign),
+    OPTION("--dry-run", a.sign.dry_run, "check the cards without changing anything"),
+    OPTION("--remove", a.remove, "stop using wake-on-LAN for these hosts"), KEY_OPTIONS(a.sign),
     EXAMPLES("  skein power wake-on-lan hv2 hv3\n"))
 {
-    int status = a.dry_run ? sign_check_values(cli, &a.sign) : sign_check(cli, &a.sign);
+    int status = a.sign.dry_run ? sign_check_values(cli, &a.sign) : sign_check(cli, &a.sign);
     if (status != 0)
         return status;
     struct steps s = {.cli = cli, .sign = a.sign};
-    _cleanup_json_ json_t *result = json_pack("{s:b, s:[]}", "dry_run", a.dry_run, "hosts");
+    _cleanup_json_ json_t *result = json_pack("{s:b, s:[]}", "dry_run", a.sign.dry_run, "hosts");
     if (list_cards(&s, json_at(result, "hosts"), err) < 0)
         return cli_failed(err);
     if (!a.remove && !check_cards(&s, json_at(result, "hosts"))) {
@@ -147,7 +144,11 @@ CLI_COMMAND(
                 "not all of these hosts could be woken, so nothing was changed");
         return cli_failed(err);
     }
-    if (a.dry_run)
-        return cli_print_result(cli, result, "Nothing was changed.\n");
+    _cleanup_json_ json_t *response = NULL;
+    json_t *command = make_command(json_at(result, "hosts"), a.remove);
+    if (a.sign.dry_run)
+        return dry_run_report(cli, &a.sign, command, result, err) < 0 ? cli_failed(err) : 0;
+    if (sign_command(cli, &a.sign, command, "/v1/config", &response, err) < 0)
+        return cli_failed(err);
     return a.remove ? stop_using_cards(&s, result) : use_cards(&s, result);
 }

@@ -34,12 +34,9 @@ json_t *wake_tests_list_interrupted(const struct cli *cli)
 {
     _cleanup_json_ json_t *orders = fetch_optional(cli, "/v1/maintenance");
     json_t *hosts = json_array();
-    JSON_EACH (order, json_at(orders, "hosts")) {
-        bool is_unfinished = json_path_equals(order, "state", "draining") ||
-                             json_array_size(json_at(order, "away")) > 0;
-        if (is_unfinished && starts_with(text_of(order, "reason"), WAKE_TEST_DRAIN_REASON))
+    JSON_EACH (order, json_at(orders, "hosts"))
+        if (json_path_is_true(order, "wake_test_unfinished"))
             json_array_append(hosts, json_at(order, "host"));
-    }
     return hosts;
 }
 

@@ -7,11 +7,6 @@
 /* The hosts that a workstation undoes together with this one, separated by commas. */
 #define UNDO_HOSTS_VARIABLE "SKEIN_UNDO_HOSTS"
 
-/* `status` and `hosts` are the responses of /v1/status and /v1/hosts, or NULL. `leaving` lists the
- * names of the hosts that are undone beside the one that has answered. */
-int undo_check_cluster(const json_t *status, const json_t *hosts, const json_t *leaving,
-                       struct err *err);
-
 /* Refuses while a VM of the answering host needs its agent. `vms` is the response of /v1/vms. Both
  * responses may be NULL. */
 int undo_check_vms(const json_t *status, const json_t *vms, struct err *err);

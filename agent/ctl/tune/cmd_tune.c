@@ -418,7 +418,7 @@ CLI_COMMAND(
     OPTION("--approver-cert FILE", a.approver.certificate,
            "that user's certificate (default: next to the key)"),
     OPTION("--ticket TEXT", a.ticket, "the change ticket, if an approval rule requires one"),
-    SIGNING_OPTIONS(a.sign),
+    KEY_OPTIONS(a.sign),
     HELP_TEXT("\n"
               "The exit status is 0 if all trials ran, at least one profile works, and the VM is "
               "back on\n"

@@ -46,7 +46,7 @@ refused() { # SED TEXT: the error names the line that the edit changes
 }
 check "a misspelt setting is refused" refused s/limits.total/limits.totl/ 'did you mean limits.total'
 check "also in a dry run" gives 1 'did you mean limits.total' skein config set --dry-run limits.totl 4
-check "which reads no secret" gives 0 'would sign' skein config set --dry-run notices.smtp_password -
+check "which reads no secret" gives 0 'Set notices.smtp_password to (hidden)' skein config set --dry-run notices.smtp_password -
 check "a wrong duration is refused" refused s/4h/soon/ plans.lifetime_s
 check "a repeated key is refused" refused s/plans.lifetime_s/limits.total/ repeated
 check "a wrong range is refused" refused 's/1:4/1..4/' 'hv[1:3]'

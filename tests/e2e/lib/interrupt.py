@@ -21,6 +21,7 @@ from typing import Any, Callable, NamedTuple
 SKEIN, SOCKET, KEY, SUBJECT, *OPERANDS = sys.argv[1:]
 RUNNING = ["vm0", "vm1", "vm2"]
 MANY_KEYS = [f"key{i}" for i in range(40)]  # on all running VMs, more than one command holds
+ESTIMATE_KEY = "energy.estimate_kwh"
 NEW_UUID = "00000000-0000-4000-8000-000000000099"
 NEW_VM = f"""<domain type='kvm'><name>new</name><uuid>{NEW_UUID}</uuid><memory unit='MiB'>64</memory>
 <vcpu>1</vcpu><os><type>hvm</type></os></domain>"""
@@ -257,6 +258,26 @@ def interrupt_handover(user: str, directory: str) -> None:
     interrupt(Change(["user", "remove", "--directory", directory, "--take-over", user], taken_over, signatures=2))
 
 
+def interrupt_shadow() -> None:
+    def tried() -> list[bool]:
+        policy = get("/v1/policies/thermal_relief")
+        return [policy["mode"] == "shadow", ((policy.get("shadow") or {}).get("params") or {}).get("limit") == 77]
+
+    run_whole("policy", "off", "thermal_relief")
+    interrupt(Change(["policy", "shadow", "--param", "limit=77", "thermal_relief"], tried))
+
+
+def interrupt_power_disable() -> None:
+    """No host is in standby, so no wake-up follows."""
+    def disabled() -> list[bool]:
+        stored = [setting["key"] for setting in get("/v1/config")["settings"] if setting["source"] == "cluster"]
+        return [get("/v1/policies/night_consolidation")["mode"] == "off", ESTIMATE_KEY not in stored]
+
+    run_whole("policy", "manual", "night_consolidation")
+    run_whole("config", "set", ESTIMATE_KEY, "1.5")
+    interrupt(Change(["power", "disable", "--yes"], disabled))
+
+
 def interrupt_changes() -> None:
     for each in [
         Change(["vm", "hold", "--for", "1h", *RUNNING], held),
@@ -270,6 +291,8 @@ def interrupt_changes() -> None:
         Change(["policy", "manual", "--yes", "--param", "limit=75", "thermal_relief"], lambda: policy_is("manual", 75)),
     ]:
         interrupt(each)
+    interrupt_shadow()
+    interrupt_power_disable()
     interrupt_apply()
     interrupt_new_vm()
     interrupt_start()

@@ -41,7 +41,7 @@ check "it is approved, and succeeds" approve --wait=60
 check "the host is restored" skein restore --no-return hv1 $(as operator)
 check "a VM is found by its name as it is shown" skein rule add --type keep --vms 'shop\u200e' --dry-run r0
 
-check "spaces in a selector are dropped" prints '"select":{"ha":"a","tier":"x"}' skein rule add --type keep --select 'ha = a, tier=x' --dry-run r1
+check "spaces in a selector are dropped" prints 'select: ha=a tier=x;' skein rule add --type keep --select 'ha = a, tier=x' --dry-run r1
 check "a rule that selects no VM is warned of" prints "warning: the tags of placement rule r1 match no VM" \
     skein rule add --type keep --select ha=b r1 $(as operator)
 check "and is a finding" finding PLACEMENT_RULE_UNMATCHED

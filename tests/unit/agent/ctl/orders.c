@@ -25,6 +25,20 @@ static const char snapshot[] =
     "{\"name\":\"big1\",\"uuid\":\"" UUID_BIG "\",\"host\":\"hv1\",\"state\":\"running\","
     "\"vcpus\":1,\"memory_mib\":12288}]}";
 
+#define PREVIEW "Changes:\n  - Do it.\n"
+
+static void can_preview(void)
+{
+    answer_with("POST", "/v1/commands/check", 200,
+                "{\"changed\":true,\"effects\":[{\"message\":\"Do it.\"}]}");
+}
+
+static void can_snapshot(const char *text)
+{
+    answer_with("GET", "/v1/snapshot", 200, text);
+    can_preview();
+}
+
 /* a is on a host but not yet in the inventory, and b is only in the inventory. */
 static void test_prune_removes_only_tags_of_deleted_vms(void **unused _unused_)
 {
@@ -95,9 +109,8 @@ static void test_cordon_and_restore(void **unused _unused_)
     answer_with("POST", "/v1/commands/check", 404,
                 "{\"error\":{\"code\":\"NOT_FOUND\",\"message\":\"there is no host hv3\"}}");
     expect_error("host cordon --dry-run hv1 hv3", 1, "there is no host hv3");
-    answer_with("POST", "/v1/commands/check", 200, "{\"changed\":true}");
-    expect("restore --dry-run hv3", 0, "would sign: {\"hosts\":[\"hv3\"],\"type\":\"restore\"}\n",
-           "");
+    can_preview();
+    expect("restore --dry-run hv3", 0, PREVIEW "Nothing was changed.\n", "");
     answer_with("GET", "/v1/maintenance", 200,
                 "{\"hosts\":[{\"host\":\"hv3\",\"state\":\"cordoned\",\"away\":[]}]}");
     expect("restore --key @olga.key hv3", 0, "hv3 is up, by olga\n", "");
@@ -141,10 +154,9 @@ static void test_config_dry_run(void **unused _unused_)
     expect_error("config set --dry-run limits.totl 10", 1, "there is no such key");
     answer_with("POST", "/v1/config/compare", 200, "{}");
     answer_with("POST", "/v1/commands/check", 200,
-                "{\"warnings\":[{\"message\":\"this replaces the value of limits.total\"}]}");
-    expect("config set --dry-run limits.total 10 notices.to -", 0,
-           "would sign: "
-           "{\"type\":\"config-set\",\"values\":{\"limits.total\":\"10\",\"notices.to\":\"-\"}}\n",
+                "{\"changed\":true,\"effects\":[{\"message\":\"Do it.\"}],"
+                "\"warnings\":[{\"message\":\"this replaces the value of limits.total\"}]}");
+    expect("config set --dry-run limits.total 10 notices.to -", 0, PREVIEW "Nothing was changed.\n",
            "warning: this replaces the value of limits.total\n");
     expect_error("config set limits.total 10", 2, "--key (or SKEIN_KEY) is missing");
 }
@@ -192,7 +204,7 @@ static void test_drain_preview_shows_the_settings(void **unused _unused_)
     json_object_set_new(json_array_get(json_object_get(doc, "vms"), 0), "tags",
                         json_pack("{s:s}", "skein.migration", "parallel=4"));
     _cleanup_(freep) char *text = json_dumps(doc, 0);
-    answer_with("GET", "/v1/snapshot", 200, text);
+    can_snapshot(text);
     assert_int_equal(skein("drain --dry-run -o wide hv1"), 0);
     assert_says("sends memory on 4 connections\n");
 }
@@ -203,7 +215,7 @@ static void test_drain_preview_names_an_offline_host(void **unused _unused_)
     json_object_set_new(json_array_get(json_object_get(doc, "hosts"), 0), "state",
                         json_string("offline"));
     _cleanup_(freep) char *text = json_dumps(doc, 0);
-    answer_with("GET", "/v1/snapshot", 200, text);
+    can_snapshot(text);
     assert_int_equal(skein("drain --dry-run hv1"), 0);
     assert_says("web1 on hv1: SOURCE_STATE: its host is offline");
 }
@@ -216,7 +228,7 @@ static void test_drain_names_the_command_that_accepts_a_loss(void **unused _unus
         json_pack("[s]",
                   "SNAPSHOTS: it has snapshots; delete them, or use --accept-loss snapshots"));
     _cleanup_(freep) char *text = json_dumps(doc, 0);
-    answer_with("GET", "/v1/snapshot", 200, text);
+    can_snapshot(text);
     assert_int_equal(skein("drain --dry-run hv1"), 0);
     assert_says("SNAPSHOTS: it has snapshots");
     assert_says("or use skein migrate --accept-loss snapshots");
@@ -224,13 +236,13 @@ static void test_drain_names_the_command_that_accepts_a_loss(void **unused _unus
 
 static void test_drain_says_first_what_stays(void **unused _unused_)
 {
-    answer_with("GET", "/v1/snapshot", 200, snapshot);
+    can_snapshot(snapshot);
     assert_int_equal(skein("drain --dry-run hv1"), 0);
     assert_says("hv1: 2 VMs\n");
     assert_says("web1  hv1 -> hv2");
     assert_says("1 can move, in about ");
     assert_says("; 1 cannot:\n  big1 on hv1: ");
-    assert_null(posted);
+    assert_null(strstr(posted, "signature"));
     assert_int_equal(skein("drain --dry-run -o json hv1"), 0);
     _cleanup_json_ json_t *doc = json_loads(printed, 0, NULL);
     assert_string_equal(text_at(json_array_get(json_object_get(doc, "blocked"), 0), "vm"), "big1");
@@ -274,7 +286,7 @@ static void can_drain(const char *record, const char *progress)
     _cleanup_(freep) char *watched = xasprintf("{\"progress\":%s}", progress);
     answer_with("GET", "/v1/progress?kind=drain&name=hv1", 200, watched);
     can_status();
-    answer_with("GET", "/v1/snapshot", 200, snapshot);
+    can_snapshot(snapshot);
     answer_with("POST", "/v1/maintenance", 200, "{\"person\":\"olga\"}");
     answer_with("GET", "/v1/maintenance", 200, listed);
 }
@@ -369,7 +381,7 @@ static void test_drain_knows_what_moves_already(void **unused _unused_)
                         json_pack("[{s:s, s:s, s:s}]", "vm", UUID_WEB, "from", "hv1", "to", "hv2"));
     _cleanup_(freep) char *text = json_dumps(doc, 0);
     json_decref(doc);
-    answer_with("GET", "/v1/snapshot", 200, text);
+    can_snapshot(text);
     assert_int_equal(skein("drain --dry-run hv1 hv1"), 0);
     assert_says("hv1: 2 VMs\n  web1 is migrating from hv1 to hv2\n1 cannot move:\n  big1 on hv1: ");
     assert_int_equal(skein("drain --dry-run hv2"), 0);
@@ -461,7 +473,7 @@ static void test_rollback(void **unused _unused_)
     expect(dry, 1, "  web1  back to hv3\n", "error: CONFLICT: the VMs are back\n");
     answer_with("POST", "/v1/commands/check", 200,
                 "{\"warnings\":[{\"message\":\"hv3 accepts no VMs\"}]}");
-    expect(dry, 0, "  web1  back to hv3\n", "warning: hv3 accepts no VMs\n");
+    expect(dry, 0, "  web1  back to hv3\nNothing was changed.\n", "warning: hv3 accepts no VMs\n");
     assert_null(strstr(posted, "signature"));
     answer_with("POST", "/v1/commands/check", 200, "{\"warnings\":[]}");
     expect(line, 0, "  web1  back to hv3\naaaabbbbcccc\n", "");
@@ -473,6 +485,39 @@ static void test_rollback(void **unused _unused_)
     _cleanup_(freep) char *runs = json_dumps(doc, 0);
     answer_with("GET", path, 200, runs);
     expect_error(line, 1, "is ONGOING and must end before a rollback; try: skein plan cancel");
+}
+
+#define COPY(path)                                                                                 \
+    "{\"host\":\"hv1\",\"path\":\"" path "\",\"uuid\":\"" UUID_WEB "\",\"since_ms\":5}"
+
+static void test_copies_are_deleted_with_one_signature(void **unused _unused_)
+{
+    _cleanup_(identity_freep) struct identity *olga = load_pair(&world, "olga");
+    _cleanup_(freep) char *users =
+        xasprintf("{\"users\":[{\"name\":\"olga\",\"key\":\"%s\"}]}", identity_key(olga));
+    _cleanup_(freep) char *status = xasprintf(
+        "{\"cluster\":\"%s\",\"cluster_uuid\":\"%s\",\"cluster_version\":{\"version\":\"0.8\"}}",
+        world.cluster.name, world.cluster.uuid);
+    answer_with("GET", "/v1/status", 200, status);
+    answer_with("GET", "/v1/users", 200, users);
+    answer_with("GET", "/v1/leftovers", 200, "{\"kept_copies\":[" COPY("/a") "," COPY("/b") "]}");
+    answer_with("POST", "/v1/leftovers/release?host=hv1", 200, "{\"deleted\":true}");
+    answer_with("POST", "/v1/commands/check", 503,
+                "{\"error\":{\"code\":\"UNAVAILABLE\",\"message\":\"hv1 is unreachable\"}}");
+    assert_int_equal(skein("copies --delete --yes --key @olga.key"), 1);
+    assert_non_null(strstr(complained, "nothing was deleted"));
+    assert_null(strstr(posted, "signature"));
+
+    can_preview();
+    assert_int_equal(skein("copies --delete --dry-run --key @olga.key"), 0);
+    assert_says(PREVIEW "  - Do it.\n");
+    assert_null(strstr(posted, "signature"));
+
+    assert_int_equal(skein("copies --delete --yes --key @olga.key"), 0);
+    assert_says("hv1: deleted /a\nhv1: deleted /b\n");
+    _cleanup_json_ json_t *last = posted_command("olga"), *envelope = json_loads(posted, 0, NULL);
+    assert_string_equal(text_at(last, "path"), "/b");
+    assert_int_equal(number_at(envelope, "batch.count"), 2);
 }
 
 static void test_durations(void **unused _unused_)
@@ -532,12 +577,10 @@ static void test_rules(void **unused _unused_)
                 "{\"error\":{\"code\":\"NOT_FOUND\",\"message\":\"there is no host hv9\"}}");
     expect_error("rule add --dry-run --type run-on --select role=web --hosts hv9 near", 1,
                  "there is no host hv9");
-    answer_with("POST", "/v1/commands/check", 200, "{\"changed\":true}");
+    can_preview();
     expect("rule add --dry-run --type run-on --select role=web --hosts hv1,hv2 near", 0,
-           "would sign: {\"rule\":{\"enforcement\":\"must\",\"hosts\":[\"hv1\",\"hv2\"],"
-           "\"name\":\"near\",\"select\":{\"role\":\"web\"},\"type\":\"run-on\"},"
-           "\"type\":\"rule-add\"}\n",
-           "");
+           PREVIEW "Nothing was changed.\n", "");
+    assert_non_null(strstr(posted, "\"hosts\":[\"hv1\",\"hv2\"]"));
     expect_error("rule add --key @olga.key --type keep --vms web9 x", 1, "there is no VM \"web9\"");
     expect_error("rule add --key @olga.key --type keep --select role x", 1, "is not KEY=VALUE");
     expect_error("rule add --key @olga.key --type keep x", 2, "either --vms or --select");
@@ -643,6 +686,7 @@ int main(int argc, char **argv)
         TEST(test_rollback),
         TEST(test_rules),
         TEST(test_tokens),
+        TEST(test_copies_are_deleted_with_one_signature),
         TEST(test_durations),
         TEST(test_common_mistakes_are_explained),
     };

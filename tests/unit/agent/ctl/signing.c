@@ -37,12 +37,13 @@ static void test_cancel(void **unused _unused_)
     can_plan(doc, digest, path);
     _cleanup_(freep) char *to = xasprintf("%s/cancel", path);
     answer_with("POST", to, 200, "{\"plan\":\"x\",\"state\":\"CANCELLED\",\"person\":\"anna\"}");
+    answer_with("POST", "/v1/commands/check", 200,
+                "{\"warnings\":[{\"message\":\"hv3 is still being drained\"}]}");
     _cleanup_(freep) char *line = xasprintf("plan cancel %.12s --yes --key @anna.key", digest);
     assert_int_equal(skein(line), 0);
     assert_says("  CANCELLED  the plan was cancelled");
-    assert_says("cancelled by anna: plan x is CANCELLED\nthe drain continues with a new plan; to "
-                "end it, run "
-                "skein host cordon HOST or skein restore HOST\n");
+    assert_says("cancelled by anna: plan x is CANCELLED\n");
+    assert_string_equal(complained, "warning: hv3 is still being drained\n");
 }
 
 /* Who cancels has what was wanted when the plan has ended so. */
