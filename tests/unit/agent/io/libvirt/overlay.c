@@ -9,7 +9,9 @@
 #include "agent/io/libvirt/storage/overlay.h"
 #include "agent/io/libvirt/storage/overlay_obstacles.h"
 #include "agent/io/libvirt/storage/overlay_offline.h"
+#include "agent/io/libvirt/vm/backup.h"
 #include "proto/base/texts.h"
+#include "proto/codec.h"
 
 #define UUID "00000000-0000-4000-8000-000000000001"
 #define OVERLAY "disk" OVERLAY_SUFFIX
@@ -405,6 +407,29 @@ static void only_the_recorded_overlay_is_hidden(void **state _unused_)
     }
 }
 
+static size_t count_backup_blockers(const char *top)
+{
+    _cleanup_(freep) char *text =
+        xasprintf("<domain><devices><disk><source file='%s' index='2'/><target dev='vda'/>"
+                  "<backingStore index='1'><source file='%s'/><backingStore/></backingStore>"
+                  "</disk></devices></domain>",
+                  top, disk);
+    Skein__VmDetail *vm = codec_new_message(&skein__vm_detail__descriptor);
+    backup_add_migration_blocker(text, vm);
+    size_t n = vm->n_blockers;
+    skein__vm_detail__free_unpacked(vm, NULL);
+    return n;
+}
+
+static void only_the_recorded_overlay_is_no_backup(void **state _unused_)
+{
+    struct file_record record;
+    assert_int_equal(count_backup_blockers(overlay), 1); /* its name is not enough */
+    make_overlay("raw", &record);
+    assert_int_equal(count_backup_blockers(overlay), 0);
+    assert_int_equal(count_backup_blockers("/backup"), 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -412,7 +437,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(host_finds_its_own_obstacles),
         cmocka_unit_test(old_apparmor_allows_one_disk),
-        cmocka_unit_test_setup_teardown(selinux_gets_the_full_mirror, set_up, tear_down),
+        TEST(selinux_gets_the_full_mirror),
         TEST(disk_is_frozen_only_when_qemu_cannot_write),
         TEST(raw_disk_is_merged_offline),
         TEST(qcow2_disk_is_merged_offline),
@@ -427,6 +452,7 @@ int main(void)
         TEST(bypassed_overlay_is_restored_only_on_a_frozen_disk),
         TEST(overlay_with_only_zeros_is_not_blank),
         TEST(only_the_recorded_overlay_is_hidden),
+        TEST(only_the_recorded_overlay_is_no_backup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
