@@ -26,6 +26,7 @@ struct roll_watch {
     msec probed_since; /* mono: the round of probes before its script begins */
     Skein__RollAnswer answer;
     char message[ERR_MSG_MAX];
+    bool must_stay_up; /* the message names a duty of the drained host, and no routine step */
 };
 
 struct leader_roll {

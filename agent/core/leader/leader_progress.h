@@ -25,6 +25,9 @@ static inline struct progress_context leader_get_progress_context(const struct l
 /* Returns a failed host that a retry cannot help, because the rolling update no longer holds it
  * drained, or NULL. */
 const char *leader_find_roll_host_to_skip(const struct state *state);
+/* Returns true if a duty, which leader_roll_news() names, delays a drained host's update. */
+bool leader_roll_host_must_stay_up(const struct leader *d, const struct state *state,
+                                   const char *host);
 void leader_get_roll_progress(const struct leader *d, const struct progress_context *c,
                               struct progress *ret);
 

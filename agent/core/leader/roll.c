@@ -180,6 +180,26 @@ static const struct plan *find_running_plan(const struct rolling *v, const char 
     return NULL;
 }
 
+/* For a drained host. Leaves the message empty if the host may go down now. */
+static void check_duties(const struct rolling *v, const struct departures *departures,
+                         const char *name, struct roll_watch *w)
+{
+    struct err duty;
+    int rc = departure_check(departures, name, DEPARTURE_UPDATE, &duty);
+    if (rc == -ERR_STALE) {
+        snprintf(w->message, sizeof w->message, "checking that the other voters are up");
+        return;
+    }
+    if (rc == 0)
+        rc = departure_check_manager(view_find(v->view, name), &duty);
+    w->must_stay_up = rc < 0;
+    if (rc < 0)
+        snprintf(w->message, sizeof w->message, "%s", duty.msg);
+    else if (voter_seats_update_needs_handover(v->s, v->state, name) &&
+             voter_seats_has_successor(departures, name))
+        snprintf(w->message, sizeof w->message, "another host is taking over its vote");
+}
+
 /* Returns true and says why, if the host's program cannot begin yet. */
 static bool is_occupied(const struct rolling *v, const char *name, struct roll_watch *w)
 {
@@ -191,20 +211,16 @@ static bool is_occupied(const struct rolling *v, const char *name, struct roll_w
     _cleanup_(departures_done) struct departures departures =
         departures_open(v->s, v->view, v->state);
     struct progress drain;
-    struct err duty;
     departures.answers = &answers;
     progress_of_drain(&c, name, &drain);
     ret[0] = '\0';
+    w->must_stay_up = false;
     if (!is_there(v, view_find(v->view, name)))
         describe_absence(v, name, ret, size);
     else if (drain.code != PROGRESS_DONE) /* the program may reboot the host, so no VM may stay */
         snprintf(ret, size, "%.*s", (int)size - 1, drain.message);
-    else if (departure_check(&departures, name, DEPARTURE_UPDATE, &duty) < 0 ||
-             departure_check_manager(view_find(v->view, name), &duty) < 0)
-        snprintf(ret, size, "%.*s", (int)size - 1, duty.msg);
-    else if (voter_seats_update_needs_handover(v->s, v->state, name) &&
-             voter_seats_has_successor(&departures, name))
-        snprintf(ret, size, "another host is taking over its vote");
+    else
+        check_duties(v, &departures, name, w);
     return ret[0] != '\0';
 }
 
@@ -553,6 +569,13 @@ void leader_roll_said(struct leader *d, struct step *s, const struct state *stat
     w->heard = s->now.mono;
     w->answer = said->answer;
     snprintf(w->message, sizeof w->message, "%s", or_empty(said->message));
+}
+
+bool leader_roll_host_must_stay_up(const struct leader *d, const struct state *state,
+                                   const char *host)
+{
+    const struct roll_watch *w = find_watch(d, state_roll(state), host);
+    return w != NULL && w->must_stay_up;
 }
 
 const char *leader_roll_news(const struct leader *d, const struct step *s,

@@ -29,8 +29,8 @@ static bool describe_absence(const struct progress_context *c, const char *host,
     return true;
 }
 
-static void describe_draining(const struct progress_context *c, const char *host, const char *news,
-                              struct progress *ret)
+static void describe_draining(const struct leader *d, const struct progress_context *c,
+                              const char *host, const char *news, struct progress *ret)
 {
     progress_of_drain(c, host, ret);
     if (ret->code == PROGRESS_HOST_SILENT)
@@ -40,7 +40,7 @@ static void describe_draining(const struct progress_context *c, const char *host
         return;
     if (describe_absence(c, host, ret))
         return;
-    if (news[0] != '\0')
+    if (leader_roll_host_must_stay_up(d, c->state, host))
         progress_set(ret, PROGRESS_NO_NEXT_HOST, host, "the update of %s is waiting: %s", host,
                      news);
     else
@@ -53,7 +53,7 @@ static bool describe_host(const struct leader *d, const struct progress_context 
 {
     const char *news = leader_roll_news(d, c->s, c->state, h->host);
     if (h->stage == ROLL_STAGE(DRAINS)) {
-        describe_draining(c, h->host, news, ret);
+        describe_draining(d, c, h->host, news, ret);
         return true;
     }
     if (h->stage == ROLL_STAGE(WORKS)) { /* its reboot is part of the work */

@@ -220,6 +220,8 @@ static int check_quorum_remains(const struct departures *d, const char *host, st
         return 0;
     if (quorum_allows_short_absence(quorum_judge(voter_seats_count(d, &change))))
         return 0;
+    if (voter_seats_await_answers(d, &change))
+        return err_set(err, ERR_STALE, "the other voters have only just been asked");
     _cleanup_(freep) char *absent = voter_seats_describe_absent(d, &change);
     return err_set(err, ERR_UNAVAILABLE, "the remaining voters would have no quorum, because %s",
                    absent);

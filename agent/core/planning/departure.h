@@ -16,8 +16,8 @@
  * judges the host's own work.
  *
  * The host itself then runs the operator's script (agent/io/host/departure_hook.h).
- * ERR_UNAVAILABLE marks an obstacle that can end by itself, ERR_STALE a BMC whose first check is
- * still running, and ERR_CONFLICT any other. */
+ * ERR_UNAVAILABLE marks an obstacle that can end by itself, ERR_STALE a check that is still
+ * running (of a BMC, or of the other voters), and ERR_CONFLICT any other. */
 #ifndef SKEIN_AGENT_CORE_PLANNING_DEPARTURE_H
 #define SKEIN_AGENT_CORE_PLANNING_DEPARTURE_H
 

@@ -23,9 +23,11 @@ static bool is_in_maintenance(const struct departures *d, const char *host)
 
 static struct seat judge_running_host(const struct seat_change *change, const char *host)
 {
-    if (change->answers != NULL && !probes_confirm(change->answers, host))
+    if (change->answers == NULL || probes_confirm(change->answers, host))
+        return (struct seat){SEAT_UP, NULL};
+    if (probes_is_overdue(change->answers, host))
         return (struct seat){SEAT_UNCONFIRMED, "does not answer"};
-    return (struct seat){SEAT_UP, NULL};
+    return (struct seat){SEAT_UNCONFIRMED, "has not answered yet"};
 }
 
 static struct seat judge_voter(const struct departures *d, const struct seat_change *change,
@@ -121,6 +123,19 @@ bool voter_seats_update_needs_handover(const struct step *s, const struct state 
         return false;
     const Skein__RollHost *h = roll_host(roll, host);
     return h != NULL && h->stage == ROLL_STAGE(DRAINS) && step_votes(s->conf, host);
+}
+
+bool voter_seats_await_answers(const struct departures *d, const struct seat_change *change)
+{
+    const struct node_conf *conf = d->step->conf;
+    struct quorum_seats expected = {0};
+    for (size_t i = 0; i < conf->n_voters; i++) {
+        enum quorum_seat kind = judge_voter(d, change, conf->voters[i]).kind;
+        if (kind == SEAT_UNCONFIRMED && probes_is_overdue(change->answers, conf->voters[i]))
+            kind = SEAT_AWAY;
+        expected.n[kind]++;
+    }
+    return quorum_judge(expected) == QUORUM_UNCONFIRMED;
 }
 
 char *voter_seats_describe_absent(const struct departures *d, const struct seat_change *change)

@@ -26,6 +26,9 @@ bool voter_seats_has_successor(const struct departures *d, const char *voter);
 bool voter_seats_update_needs_handover(const struct step *s, const struct state *state,
                                        const char *host);
 
+/* Returns true if the quorum lacks only answers that are not overdue, as before every such step. */
+bool voter_seats_await_answers(const struct departures *d, const struct seat_change *change);
+
 /* Names the other voters that the quorum cannot rely on, such as "hv3 is unreachable". To be freed.
  */
 char *voter_seats_describe_absent(const struct departures *d, const struct seat_change *change);

@@ -35,6 +35,10 @@ struct probe_round probes_continue_round(struct probes *probes, struct step *s, 
  */
 bool probes_confirm(const struct probe_round *round, const char *host);
 
+/* After probes_confirm() has returned false: true if the host has missed repeated questions, and
+ * false if its answer may just be on its way. */
+bool probes_is_overdue(const struct probe_round *round, const char *host);
+
 /* Returns false if the reply belongs to another request. */
 bool probes_take_reply(struct probes *probes, const char *from, const Skein__Reply *reply);
 

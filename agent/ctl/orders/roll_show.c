@@ -185,6 +185,12 @@ static int watch_roll(struct wait_loop *loop, struct err *err)
     struct roll_watch *w = loop->arg;
     _cleanup_json_ json_t *doc = NULL;
     int rc = cli_call(w->progress.cli, "/v1/roll", NULL, &doc, err);
+    const json_t *turn =
+        json_find_object_by_string(json_at(w->doc, "roll.hosts"), "stage", "working");
+    /* The script may restart the agent that is asked, so the usual remedy does not apply. */
+    if (rc < 0 && turn != NULL && starts_with(err->msg, "no agent answers"))
+        return err_set(err, err->code, "this agent is away during the update of %s",
+                       text_of(turn, "host"));
     if (rc < 0)
         return w->doc == NULL ? WAIT_FAILED : rc;
     text_tidy_json(&doc);

@@ -238,6 +238,12 @@ const char *needs_site_drain_obstacle(const struct needs *d _unused_, const char
     return NULL;
 }
 
+bool leader_roll_host_must_stay_up(const struct leader *d _unused_,
+                                   const struct state *state _unused_, const char *host _unused_)
+{
+    return false;
+}
+
 const char *leader_roll_news(const struct leader *d _unused_, const struct step *s _unused_,
                              const struct state *state _unused_, const char *host _unused_)
 {

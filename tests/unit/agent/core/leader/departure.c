@@ -7,6 +7,7 @@
 #include "agent/core/planning/voter_safety.h"
 #include "agent/core/sensors/bmc_result.h"
 #include "agent/core/state/hosts.h"
+#include "agent/core/term/probes.h"
 #include "planner/core/model/manager.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
@@ -450,6 +451,41 @@ static void one_of_three_voters_may_sleep(void **unused _unused_)
     view_free(view);
 }
 
+/* hv1 leads three voters, and checks the update of hv2. hv3 never answers. */
+static void a_voter_is_silent_only_after_repeated_questions(void **state _unused_)
+{
+    static const struct {
+        msec after;
+        enum err_code code;
+    } looks[] = {{0, ERR_STALE},          {1000, ERR_STALE},       {1000, ERR_UNAVAILABLE},
+                 {1000, ERR_UNAVAILABLE}, {1000, ERR_UNAVAILABLE}, /* a new round */
+                 {5000, ERR_STALE}};                               /* nobody has asked meanwhile */
+
+    struct cluster_facts f = make_facts("command");
+    struct node_conf three = conf;
+    three.n_voters = 3;
+    struct effects out = {0};
+    uint64_t token = 0;
+    struct step s = {.now = step.now, .conf = &three, .out = &out, .next_token = &token};
+    struct view *view = make_view(&f);
+    struct state *st = state_new(&three);
+    _cleanup_(probes_done) struct probes probes = {0};
+    msec since = 0;
+    for (size_t i = 0; i < ARRAY_SIZE(looks); i++) {
+        struct err err = {0};
+        s.now.mono += looks[i].after;
+        const struct probe_round round = probes_continue_round(&probes, &s, &since);
+        _cleanup_(departures_done) struct departures d = departures_open(&s, view, st);
+        d.answers = &round;
+        assert_int_equal(departure_check(&d, "hv2", DEPARTURE_UPDATE, &err), -(int)looks[i].code);
+        assert_int_equal(strstr(err.msg, "no quorum, because voter hv3 does not answer") != NULL,
+                         looks[i].code == ERR_UNAVAILABLE);
+    }
+    effects_clear(&out);
+    state_free(st);
+    view_free(view);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -471,6 +507,7 @@ int main(void)
         cmocka_unit_test(a_drill_needs_the_identity_of_the_bmc),
         cmocka_unit_test(the_remaining_hosts_must_carry_the_load),
         cmocka_unit_test(one_host_stays_awake_in_a_segment_without_a_voter),
+        cmocka_unit_test(a_voter_is_silent_only_after_repeated_questions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
