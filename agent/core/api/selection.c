@@ -4,17 +4,15 @@
 #include "planner/core/model/tag_list.h"
 #include "proto/canon.h"
 
-static bool matches(const struct settings *settings, const Skein__VmDetail *vm,
-                    const json_t *selectors)
+struct tagged_vm {
+    const struct settings *settings;
+    const Skein__VmDetail *vm;
+};
+
+static const char *get_tag(const void *subject, const char *key)
 {
-    JSON_EACH (item, selectors) {
-        const char *selector = json_string_value(item), *equals = strchr(selector, '=');
-        _cleanup_(freep) char *key = xasprintf("%.*s", (int)strcspn(selector, "="), selector);
-        const char *value = tags_get_for_vm(settings, vm, key);
-        if (value == NULL || (equals != NULL && strcmp(value, equals + 1) != 0))
-            return false;
-    }
-    return true;
+    const struct tagged_vm *tagged = subject;
+    return tags_get_for_vm(tagged->settings, tagged->vm, key);
 }
 
 json_t *selection_list_vms(const struct api_context *c, const json_t *selectors, size_t limit)
@@ -23,8 +21,9 @@ json_t *selection_list_vms(const struct api_context *c, const json_t *selectors,
     FOR_EACH_VIEW_HOST (host, c->view) {
         for (size_t i = 0; i < host->n_vms && json_array_size(list) < limit; i++) {
             const Skein__VmDetail *vm = host->vms[i];
+            const struct tagged_vm tagged = {state_settings(c->state), vm};
             /* A migrating VM is on two hosts, and counts once. */
-            if (matches(state_settings(c->state), vm, selectors) &&
+            if (tag_list_matches(selectors, get_tag, &tagged) &&
                 view_vm(c->view, vm->uuid, NULL) == vm)
                 json_array_append_new(list, json_pack("{s:s?, s:s, s:s}", "name", vm->name, "uuid",
                                                       vm->uuid, "host", host->name));

@@ -23,19 +23,6 @@ static void warn_of_stale(const json_t *list)
                 n == 1 ? "" : "s");
 }
 
-/* Each selector is KEY or KEY=VALUE. */
-static bool has_tags(const json_t *item, const json_t *selectors)
-{
-    JSON_EACH (selector, selectors) {
-        const char *text = json_string_value(selector);
-        size_t len = strcspn(text, "=");
-        const char *value = json_string_value(json_object_getn(json_at(item, "tags"), text, len));
-        if (value == NULL || (text[len] == '=' && strcmp(value, text + len + 1) != 0))
-            return false;
-    }
-    return true;
-}
-
 static bool has_state(const json_t *item, const json_t *states)
 {
     JSON_EACH (state, states)
@@ -84,7 +71,7 @@ static void keep_matching(json_t *list, const struct list_args *a, const json_t 
         is_state_used = true;
         if ((a->host == NULL || json_list_contains(hosts, text_at(item, "host"))) &&
             (a->name == NULL || host_pattern_matches(a->name, text_of(item, "name"))) &&
-            has_tags(item, selectors))
+            tag_list_matches_object(selectors, json_at(item, "tags")))
             json_array_append(list, item);
     }
     if (a->state != NULL && !is_state_used)

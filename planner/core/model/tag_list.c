@@ -78,3 +78,25 @@ int tag_list_parse_into_object(const char *text, json_t *tags, struct err *err)
     }
     return rc;
 }
+
+bool tag_list_matches(const json_t *selectors, tag_list_lookup *lookup, const void *subject)
+{
+    JSON_EACH (item, selectors) {
+        const char *selector = json_string_value(item), *equals = strchr(selector, '=');
+        _cleanup_(freep) char *key = xasprintf("%.*s", (int)strcspn(selector, "="), selector);
+        const char *value = lookup(subject, key);
+        if (value == NULL || (equals != NULL && strcmp(value, equals + 1) != 0))
+            return false;
+    }
+    return true;
+}
+
+static const char *get_member(const void *tags, const char *key)
+{
+    return json_string_value(json_object_get(tags, key));
+}
+
+bool tag_list_matches_object(const json_t *selectors, const json_t *tags)
+{
+    return tag_list_matches(selectors, get_member, tags);
+}
