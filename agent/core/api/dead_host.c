@@ -2,6 +2,7 @@
 
 #include "agent/core/base/health.h"
 #include "agent/core/findings/causes.h"
+#include "agent/core/fleet/remembered.h"
 #include "agent/core/ha/protection.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
@@ -23,11 +24,41 @@ static bool was_running_on(const Skein__VmRecord *vm, const char *host)
     return vm->state == HA_RECORD(RUNNING) || vm->state == HA_RECORD(INTERRUPTED);
 }
 
+/* The record names only the first obstacle, which can be that high availability is disabled. */
+static bool has_local_disk(const Skein__VmRecord *vm)
+{
+    if (text_is(vm->obstacle, HA_OBSTACLE_LOCAL_DISK))
+        return true;
+    Skein__VmDetail *detail = remembered_detail(vm);
+    bool is_local = detail->local_disk_mib > 0;
+    skein__vm_detail__free_unpacked(detail, NULL);
+    return is_local;
+}
+
 static enum way_back find_way_back(const Skein__VmRecord *vm)
 {
     if (vm->protect)
         return AFTER_CONFIRMATION;
-    return text_is(vm->obstacle, HA_OBSTACLE_LOCAL_DISK) ? WITH_ITS_HOST : BY_HAND;
+    return has_local_disk(vm) ? WITH_ITS_HOST : BY_HAND;
+}
+
+json_t *dead_host_describe_way_back(const Skein__VmRecord *vm)
+{
+    if (vm->protect || !was_running_on(vm, vm->host) || text_is(vm->obstacle, HA_OBSTACLE_MANAGED))
+        return NULL;
+    if (find_way_back(vm) == WITH_ITS_HOST)
+        return json_pack(
+            "{s:s, s:o, s:s}", "code", "local-disk", "message",
+            json_sprintf("Its disks are only on %s, so it can run again only there.", vm->host),
+            "remedy", SHELL("skein why %s", vm->host));
+    return json_pack(
+        "{s:s, s:o, s:s}", "code", "define-elsewhere", "message",
+        json_sprintf("To run it before %s returns, make sure that this host stays off, "
+                     "and pass the VM's definition to virsh define and virsh start on "
+                     "another host.",
+                     vm->host),
+        "remedy",
+        SHELL("skein ha definition %s", shell_choose_vm_name_or_uuid(vm->name, vm->uuid)));
 }
 
 static void count_vms(const struct ha *ha, const char *host, size_t counts[WAYS_BACK])

@@ -13,4 +13,8 @@ void dead_host_add_remedies(const struct ha *ha, json_t *health);
  * their host. The finding may be NULL. */
 void dead_host_advise_for_down_vms(const struct ha *ha, json_t *finding, const char *host);
 
+/* Returns a new {"code", "message", "remedy"} that says how this VM of an unreachable host can run
+ * again. Returns NULL if the VM is protected, was shut off, or belongs to a manager. */
+json_t *dead_host_describe_way_back(const Skein__VmRecord *vm);
+
 #endif

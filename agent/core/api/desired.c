@@ -1,5 +1,6 @@
 #include "agent/core/api/desired.h"
 
+#include "agent/core/api/ha.h"
 #include "agent/core/planning/schedules.h"
 #include "agent/core/state/desired.h"
 #include "proto/canon.h"
@@ -50,6 +51,68 @@ static void put_start(const struct api_context *c, const Skein__DesiredState *de
         put_time(o, "starts_at", at);
 }
 
+/* ---- what happens next, in a few words for a list ---- */
+
+static json_t *make_next(const char *code, json_t *message)
+{
+    return json_pack("{s:s, s:o}", "code", code, "message", message);
+}
+
+static json_t *describe_start(const json_t *shown)
+{
+    const char *by = text_of(shown, "by");
+    if (json_path_is_true(shown, "is_due"))
+        return make_next("start-due", json_string("is due to start"));
+    if (json_path_equals(shown, "source", "cluster"))
+        return make_next("starts-later", json_string("starts with the cluster"));
+    if (json_path_equals(shown, "source", "drain"))
+        return make_next("starts-later", json_sprintf("starts when %s is restored", by));
+    if (text_at(shown, "starts_at") != NULL)
+        return make_next("starts-later",
+                         json_sprintf("starts at %.19sZ", text_at(shown, "starts_at")));
+    return make_next("starts-later", json_sprintf("starts when policy %s asks for it", by));
+}
+
+static json_t *describe_restart(const struct api_context *c, const Skein__VmRecord *vm)
+{
+    if (desired_awaits_own_host(vm))
+        return make_next("start-due", json_sprintf("is due to start when %s can run it", vm->host));
+    if (!vm->protect)
+        return make_next("stays-down", json_string("should run, but Skein does not restart it"));
+    if (api_ha_restart_is_blocked(c, vm, &(struct err){0}))
+        return make_next("stays-down", json_string("should run, but its restart is blocked"));
+    return make_next("start-due", json_string("is due to restart"));
+}
+
+static json_t *describe_stop(const json_t *shown, bool is_stop_announced)
+{
+    if (text_at(shown, "runs_until") != NULL)
+        return make_next("keeps-running",
+                         json_sprintf("runs at least until %.19sZ", text_at(shown, "runs_until")));
+    if (text_at(shown, "stops_at") != NULL)
+        return make_next("stops-later",
+                         json_sprintf("runs until %.19sZ", text_at(shown, "stops_at")));
+    if (json_at(shown, "overrides") != NULL) {
+        _cleanup_(freep) char *policies = json_join(json_at(shown, "overrides"), " or ");
+        return make_next("keeps-running",
+                         json_sprintf("runs until the next stop by policy %s", policies));
+    }
+    return is_stop_announced ? make_next("stop-due", json_string("is due to stop")) : NULL;
+}
+
+/* Returns NULL if the VM stays as it is, and should. */
+static json_t *describe_next(const struct api_context *c, const Skein__VmRecord *vm,
+                             const json_t *shown, bool is_stop_announced)
+{
+    if (json_path_equals(shown, "state", "off"))
+        return NULL;
+    if (json_path_equals(shown, "state", "off-until"))
+        return describe_start(shown);
+    return ha_vm_is_down(vm) ? describe_restart(c, vm) : describe_stop(shown, is_stop_announced);
+}
+
+/* ---- the whole ---- */
+
 void api_put_desired(const struct api_context *c, const struct api_schedules *schedules,
                      const Skein__VmRecord *vm, json_t *o)
 {
@@ -71,5 +134,20 @@ void api_put_desired(const struct api_context *c, const struct api_schedules *sc
     } else {
         put_start(c, &desired, json_object_get(schedules->starts, vm->uuid), shown);
     }
+    json_t *next = describe_next(c, vm, shown, stop != NULL);
+    if (next != NULL)
+        json_object_set_new(shown, "next", next);
     json_object_set_new(o, "desired", shown);
+}
+
+void api_add_desired(const struct api_context *c, json_t *vms)
+{
+    if (json_array_size(vms) == 0)
+        return;
+    _cleanup_(api_schedules_done) struct api_schedules schedules = api_get_schedules(c);
+    JSON_EACH (o, vms) {
+        const Skein__VmRecord *vm = ha_vm(state_ha(c->state), text_of(o, "uuid"));
+        if (vm != NULL)
+            api_put_desired(c, &schedules, vm, o);
+    }
 }

@@ -16,4 +16,7 @@ void api_schedules_done(struct api_schedules *schedules);
 void api_put_desired(const struct api_context *c, const struct api_schedules *schedules,
                      const Skein__VmRecord *vm, json_t *o);
 
+/* The same for each object of a list that names its VM by "uuid". */
+void api_add_desired(const struct api_context *c, json_t *vms);
+
 #endif

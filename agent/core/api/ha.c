@@ -1,6 +1,7 @@
 /* api/ha.c - GET /v1/ha, a VM's stored definition, and the checks of the signed commands. */
 #include "agent/core/api/ha.h"
 
+#include "agent/core/api/dead_host.h"
 #include "agent/core/api/desired.h"
 #include "agent/core/fleet/agent_versions.h"
 #include "agent/core/fleet/remembered.h"
@@ -118,14 +119,16 @@ static json_t *vm_json(const struct api_context *c, const Skein__VmRecord *vm)
         json_array_append_new(holders, json_string(vm->holders[i]->host));
     bool waits = api_ha_restart_is_blocked(c, vm, &err);
     bool is_confirmed = !vm->missing && !vm->unverified && vm->destination == NULL;
+    bool is_host_away = remembered_host(view_find(c->view, vm->host), c->step->conf);
     return json_pack(
-        "{s:s, s:s, s:s, s:b, s:s, s:b, s:o, s:o, s:b, s:I, s:o, s:o, s:o}", "name", vm->name,
+        "{s:s, s:s, s:s, s:b, s:s, s:b, s:o, s:o, s:b, s:I, s:o, s:o, s:o, s:o*}", "name", vm->name,
         "uuid", vm->uuid, "host", vm->host, "host_confirmed", is_confirmed, "availability",
         api_ha_availability(c, vm), "protected", vm->protect, "obstacle",
         obstacle_json(api_ha_obstacle(c, vm)), "holders", holders, "has_definition",
         vm->definition != NULL, "memory_mib", (json_int_t)MIN(vm->memory_mib, (uint64_t)INT64_MAX),
         "down_since", canon_time(vm->down_since_ms), "waiting",
-        waits ? api_text(err.msg) : json_null(), "storage_delays", storage_delays(c, vm));
+        waits ? api_text(err.msg) : json_null(), "storage_delays", storage_delays(c, vm),
+        "way_back", is_host_away ? dead_host_describe_way_back(vm) : NULL);
 }
 
 json_t *api_describe_vm_protection(const struct api_context *c, const char *uuid)

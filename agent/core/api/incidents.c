@@ -1,9 +1,12 @@
 #include "agent/core/api/incidents.h"
 
+#include "agent/core/api/reasons.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/view_thermal.h"
 #include "agent/core/model/fleet_thermal.h"
+#include "agent/core/progress/progress.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "proto/json_write.h"
 
 /* Returns a new list of the object's values. */
@@ -28,6 +31,42 @@ static bool has_succeeded_since(const struct plan_item *item, msec since)
 {
     return plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
            (msec)item->report->ended_at_ms >= since;
+}
+
+static void add_to_summary(struct buf *summary, const char *words,
+                           const struct progress_names *names)
+{
+    if (names->n > 0)
+        buf_addf(summary, "%s%zu %s (%s)", summary->len > 0 ? "; " : "", names->n, words,
+                 names->text);
+}
+
+/* Returns the fates in words, the worst first. `powered_off` is a set of hosts, or NULL. */
+static json_t *summarize(const json_t *vms, const json_t *powered_off)
+{
+    static const struct {
+        const char *fate, *words;
+    } fates[] = {{"stopped", "shut down by Skein"},
+                 {"exposed", "in hot air"},
+                 {"unprotected", "not protected"},
+                 {"to-restart", "waiting for a restart"},
+                 {"safe", "safe"}};
+
+    _cleanup_(buf_done) struct buf summary = {0};
+    for (size_t i = 0; i < ARRAY_SIZE(fates); i++) {
+        struct progress_names names = {0};
+        JSON_EACH_MEMBER (uuid, vm, vms)
+            if (json_path_equals(vm, "fate", fates[i].fate))
+                progress_add_name(&names, text_of(vm, "name"));
+        add_to_summary(&summary, fates[i].words, &names);
+    }
+    if (summary.len == 0)
+        buf_adds(&summary, "none");
+    struct progress_names hosts = {0};
+    JSON_EACH_MEMBER (name, host, powered_off)
+        progress_add_name(&hosts, name);
+    add_to_summary(&summary, "of the hosts powered off by Skein", &hosts);
+    return api_text(summary.data);
 }
 
 /* ---- a cooling failure ---- */
@@ -92,8 +131,9 @@ static json_t *describe_cooling_failure(const struct api_context *c)
     FOR_EACH_VIEW_HOST (host, c->view)
         if (json_object_get(hosts, host->name) != NULL)
             note_remaining_vms(&cooling, host);
-    return json_pack("{s:o, s:o, s:o, s:o}", "since", canon_time((uint64_t)cooling.since), "hosts",
-                     list_values(hosts), "powered_off", list_values(off), "vms", list_values(vms));
+    return json_pack("{s:o, s:o, s:o, s:o, s:o}", "since", canon_time((uint64_t)cooling.since),
+                     "hosts", list_values(hosts), "powered_off", list_values(off), "vms",
+                     list_values(vms), "summary", summarize(vms, off));
 }
 
 /* ---- failed hosts ---- */
@@ -128,10 +168,11 @@ static json_t *describe_failed_host(const struct api_context *c, const struct vi
         return NULL;
 
     msec silence = view_silence(host, c->step->now);
-    return json_pack("{s:s, s:o, s:b, s:o}", "host", host->name, "last_seen_at",
+    return json_pack("{s:s, s:o, s:b, s:o, s:o}", "host", host->name, "last_seen_at",
                      silence >= 0 ? canon_time((uint64_t)(c->step->now.wall - silence))
                                   : json_null(),
-                     "proven", is_lost && ha_is_proven_lost(record), "vms", list_values(vms));
+                     "proven", is_lost && ha_is_proven_lost(record), "vms", list_values(vms),
+                     "summary", summarize(vms, NULL));
 }
 
 json_t *api_show_incidents(const struct api_context *c)
@@ -147,4 +188,27 @@ json_t *api_show_incidents(const struct api_context *c)
     return json_pack("{s:o, s:o, s:b}", "cooling",
                      api_leads(c) ? describe_cooling_failure(c) : json_null(), "failed_hosts",
                      failed, "partial", !api_leads(c));
+}
+
+/* ---- for skein why ---- */
+
+void incidents_explain_cooling(const struct api_context *c, const char *host, json_t *answer)
+{
+    _cleanup_json_ json_t *cooling = describe_cooling_failure(c);
+    if (json_is_null(cooling))
+        return;
+    if (host == NULL || json_list_contains(json_at(cooling, "hosts"), host))
+        reasons_add(answer, "incident", NULL, "VMs in this cooling failure: %s.",
+                    text_of(cooling, "summary"));
+}
+
+void incidents_explain_failed_host(const struct api_context *c, const char *name, json_t *answer)
+{
+    const struct view_host *host = view_find(c->view, name);
+    if (host == NULL || !remembered_host(host, c->step->conf))
+        return;
+    _cleanup_json_ json_t *failure = describe_failed_host(c, host);
+    if (failure != NULL)
+        reasons_add(answer, "incident", NULL, "VMs that ran on %s: %s.", name,
+                    text_of(failure, "summary"));
 }

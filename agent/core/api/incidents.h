@@ -8,4 +8,9 @@
 
 api_get api_show_incidents;
 
+/* These add an incident's summary to an explanation (reasons.h), if there is such an incident. Call
+ * them on the leader. With a host, the cooling failure counts only if that host is in hot air. */
+void incidents_explain_cooling(const struct api_context *c, const char *host, json_t *answer);
+void incidents_explain_failed_host(const struct api_context *c, const char *name, json_t *answer);
+
 #endif

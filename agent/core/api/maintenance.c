@@ -1,5 +1,6 @@
 /* maintenance.c - shows the hosts in maintenance, and the progress of their drains. */
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/desired.h"
 #include "agent/core/api/power.h"
 #include "agent/core/api/progress.h"
 #include "agent/core/fleet/occupancy.h"
@@ -37,7 +38,7 @@ static json_int_t unlisted_vms(const struct api_context *c, const char *name, si
 }
 
 /* A leftover definition of a VM that runs elsewhere is not listed. */
-static json_t *shut_off_json(const struct view *view, const struct view_host *host)
+static json_t *shut_off_json(const struct api_context *c, const struct view_host *host)
 {
     json_t *list = json_array();
     for (size_t i = 0; host != NULL && i < host->n_vms; i++) {
@@ -45,12 +46,13 @@ static json_t *shut_off_json(const struct view *view, const struct view_host *ho
         if (!vm->has_state || !view_counts(vm) || needs_drain_must_move(vm) || vm->name == NULL ||
             vm->uuid == NULL)
             continue;
-        const Skein__VmDetail *counted = view_vm(view, vm->uuid, NULL);
+        const Skein__VmDetail *counted = view_vm(c->view, vm->uuid, NULL);
         if (counted == NULL || !needs_drain_must_move(counted))
             json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:b}", "vm", vm->name, "uuid",
                                                   vm->uuid, "host", host->name, "autostart",
                                                   vm->autostart));
     }
+    api_add_desired(c, list);
     return list;
 }
 
@@ -244,7 +246,7 @@ static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
         o, "confirmed",
         json_boolean(occupancy_has_report_since(host, c->step, sat_signed(r->since_ms))));
     json_object_set_new(o, "offline", json_boolean(is_offline(c, host)));
-    json_object_set_new(o, "shut_off", shut_off_json(c->view, host));
+    json_object_set_new(o, "shut_off", shut_off_json(c, host));
     json_object_set_new(o, "moving", json_integer((json_int_t)count_moving(c, r->host)));
     json_put_text(o, "awaited_voter", find_awaited_voter(c, r->host));
     json_object_set_new(o, "away", away_json(c, r));

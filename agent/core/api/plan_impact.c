@@ -1,5 +1,6 @@
 #include "agent/core/api/plan_impact.h"
 
+#include "agent/core/api/run_time.h"
 #include "agent/core/api/warnings.h"
 #include "agent/core/fleet/view_thermal.h"
 #include "agent/core/model/fleet_thermal.h"
@@ -121,6 +122,9 @@ json_t *plan_impact(const struct api_context *c, const struct plan *plan, const 
             check_migration(c, m, groups, warnings);
     }
     add_warnings(groups, warnings);
+    json_t *effects = list_effects(groups);
+    if (groups[STARTED].n > 0)
+        run_time_add_effects(c, plan, effects);
 
     /* Nobody knows for how long a VM that is stopped stays down. */
     size_t n_stopped = groups[STOPPED].n + groups[SUSPENDED].n;
@@ -128,6 +132,6 @@ json_t *plan_impact(const struct api_context *c, const struct plan *plan, const 
                      (json_int_t)plan->body->n_moves, "steps", (json_int_t)plan->body->n_steps,
                      "mib", (json_int_t)mib, "duration_ms", (json_int_t)plan->body->makespan_ms,
                      "stopped_vms", (json_int_t)n_stopped, "longest_downtime_ms",
-                     n_stopped > 0 ? json_null() : json_integer(downtime), "effects",
-                     list_effects(groups), "warnings", warnings);
+                     n_stopped > 0 ? json_null() : json_integer(downtime), "effects", effects,
+                     "warnings", warnings);
 }

@@ -8,6 +8,7 @@
  * Lua, such as the console, can validate a policy version before a user signs it. With
  * "plan", the result is the plan that this version would propose now. */
 #include "agent/core/api/api_priv.h"
+#include "agent/core/api/desired.h"
 #include "agent/core/api/progress.h"
 #include "agent/core/leader/protection.h"
 #include "agent/core/model/fleet.h"
@@ -342,6 +343,7 @@ bool api_on_preview_result(struct api *api, struct api_context *c, uint64_t toke
         if (p->outcome != NULL && json_path_equals(p->request, "kind", "drain")) {
             add_unlisted_hosts(c, p);
             add_drain_warnings(c, p);
+            api_add_desired(c, json_at(p->outcome, "shut_off"));
         }
         api_previews_tick(api, c);
         api_placements_tick(api, c); /* the next placement may have waited for this preview */

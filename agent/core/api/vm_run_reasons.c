@@ -145,7 +145,8 @@ void vm_reasons_add_outage(const struct api_context *c, const struct vm_question
     const char *host = text_of(q->vm, "host");
     _cleanup_json_ json_t *record = api_describe_vm_protection(c, text_of(q->vm, "uuid"));
     const char *obstacle = text_at(record, "obstacle.reason");
-    if (obstacle != NULL && json_path_equals(q->vm, "state", "stopped")) {
+    const json_t *way_back = json_at(record, "way_back");
+    if (obstacle != NULL && way_back == NULL && json_path_equals(q->vm, "state", "stopped")) {
         add_down_on_own_host(c, q, answer);
         return;
     }
@@ -155,9 +156,11 @@ void vm_reasons_add_outage(const struct api_context *c, const struct vm_question
     else if (obstacle != NULL)
         reasons_add(answer, "unprotected", NULL,
                     "High availability does not restart it, because %s.", obstacle);
-    if (json_path_equals(record, "obstacle.code", "LOCAL_DISK"))
-        reasons_add(answer, "local-disk", SHELL("skein why %s", host),
-                    "Its disks are only on %s, so it can run again only there.", host);
+    if (json_path_is_true(q->vm, "desired.awaits_host"))
+        vm_reasons_add_desired_state(q->vm, answer);
+    if (way_back != NULL)
+        reasons_add(answer, text_of(way_back, "code"), text_at(way_back, "remedy"), "%s",
+                    text_of(way_back, "message"));
     reasons_suggest(answer, find_next_command(q->status, host));
     add_findings(q->status, host, answer);
     reasons_suggest(answer, "skein ha status");

@@ -1,5 +1,6 @@
 #include "agent/core/api/why.h"
 
+#include "agent/core/api/incidents.h"
 #include "agent/core/api/listing.h"
 #include "agent/core/api/reasons.h"
 #include "agent/core/api/why_host.h"
@@ -183,8 +184,8 @@ static int explain_rule(const struct api_context *c, const json_t *status, const
     return 0;
 }
 
-static int explain_code(const struct api_context *c _unused_, const json_t *status,
-                        const char *code, json_t *answer, struct err *err)
+static int explain_code(const struct api_context *c, const json_t *status, const char *code,
+                        json_t *answer, struct err *err)
 {
     const json_t *first = json_find_object_by_string(json_at(status, "health"), "code", code);
     size_t n = 0;
@@ -199,6 +200,8 @@ static int explain_code(const struct api_context *c _unused_, const json_t *stat
     JSON_EACH (finding, json_at(status, "health"))
         if (json_path_equals(finding, "code", code) && n++ < FINDINGS_SHOWN)
             reasons_add(answer, "finding", NULL, "%s", text_of(finding, "message"));
+    if (json_at(first, "cooling") != NULL)
+        incidents_explain_cooling(c, NULL, answer);
     reasons_add(answer, "advice", NULL, "Remedy: %s", text_of(first, "remedy"));
     if (json_at(first, "next_step") != NULL)
         reasons_add_step(answer, json_at(first, "next_step"));

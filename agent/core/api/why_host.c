@@ -1,5 +1,6 @@
 #include "agent/core/api/why_host.h"
 
+#include "agent/core/api/incidents.h"
 #include "agent/core/api/power.h"
 #include "agent/core/api/reasons.h"
 #include "agent/core/model/snapshot.h"
@@ -286,6 +287,7 @@ static void explain(const struct subject *s)
                     "%s is being woken from standby, and is not ready yet.", s->name);
         return;
     }
+    incidents_explain_cooling(s->c, s->name, s->answer);
     if (text_is(state, "standby")) {
         add_end_of_standby(s);
         add_last_event(s, "standby", "slept", "It entered standby");
@@ -296,6 +298,7 @@ static void explain(const struct subject *s)
     json_int_t vms = MAX(json_integer_at_path(s->host, "vms"), 0);
     if (is_offline)
         reasons_add(s->answer, "offline", NULL, "%s is offline.", s->name);
+    incidents_explain_failed_host(s->c, s->name, s->answer);
     add_next_step(s, is_hot && vms > 0);
     add_failed_update(s);
     reasons_add_findings(s->answer, s->status, s->name);

@@ -128,6 +128,7 @@ static const struct table_column vm_columns[] = {
     {"DISK SIZE", .path = "disk_capacity_mib", .unit = CELL_MIB, .wide = true},
     {"DISK USED", .path = "disk_allocated_mib", .unit = CELL_MIB, .wide = true},
     {"POOL FREE", .path = "pool_free_mib", .unit = CELL_MIB, .wide = true},
+    {"NEXT", .path = "desired.next.message", .optional = true},
 };
 
 /* ---- pools and disks ---- */

@@ -7,6 +7,8 @@
 #include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/plan/placement.h"
 #include "agent/ctl/plan/self_approval.h"
+#include "agent/ctl/show/local_time.h"
+#include "agent/ctl/show/text.h"
 #include "planner/core/model/tag_key.h"
 #include "proto/canon.h"
 
@@ -113,6 +115,17 @@ static int request_start(const struct cli *cli, const struct signer *signer, jso
     return rc;
 }
 
+static void print_run_time(const struct cli *cli, const char *id)
+{
+    _cleanup_json_ json_t *plan = NULL;
+    if (cli_http_get_json(cli, &plan, &(struct err){0}, "/v1/plans/%s", id) < 0)
+        return;
+    text_tidy_json(&plan);
+    JSON_EACH (effect, json_at(plan, "impact.effects"))
+        if (json_path_equals(effect, "code", "runs-until"))
+            local_time_printf(stderr, "note: %s\n", text_of(effect, "message"));
+}
+
 struct start_args {
     bool privileged, force;
     struct sign_args sign;
@@ -184,5 +197,8 @@ CLI_COMMAND(
         return cli_failed(err);
     }
     struct self_approval approval = self_approval_open(cli, signer, &a.sign, &a.wait);
-    return self_approve_request(&approval, answer, &a.wait);
+    rc = self_approve_request(&approval, answer, &a.wait);
+    if (rc == 0)
+        print_run_time(cli, text_of(answer, "plan"));
+    return rc;
 }

@@ -2,6 +2,7 @@
 
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/plan/plan_requests.h"
+#include "agent/ctl/show/local_time.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
@@ -15,10 +16,11 @@ json_t *shut_off_of_vms(const json_t *vms, const struct drain_hosts *hosts)
         const char *state = text_of(vm, "state"), *uuid = text_of(vm, "uuid");
         if (drain_names(hosts, text_at(vm, "host")) &&
             (strcmp(state, "stopped") == 0 || strcmp(state, "crashed") == 0))
-            json_array_append_new(list,
-                                  json_pack("{s:s, s:s, s:s, s:b}", "vm", text_or(vm, "name", uuid),
-                                            "uuid", uuid, "host", text_at(vm, "host"), "autostart",
-                                            json_path_is_true(vm, "autostart")));
+            json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:b, s:O*}", "vm",
+                                                  text_or(vm, "name", uuid), "uuid", uuid, "host",
+                                                  text_at(vm, "host"), "autostart",
+                                                  json_path_is_true(vm, "autostart"), "desired",
+                                                  json_at(vm, "desired")));
     }
     return list;
 }
@@ -62,6 +64,8 @@ void shut_off_print(FILE *to, const json_t *list)
                 json_path_is_true(o, "autostart") ? " (autostart: it starts when the host boots)"
                                                   : "",
                 message != NULL ? ": " : "", message != NULL ? message : "");
+        if (text_at(o, "desired.next.message") != NULL)
+            local_time_printf(to, "    it %s\n", text_at(o, "desired.next.message"));
     }
     if (unplanned > 0)
         fputs("Before you retire a host, move its shut-off VMs: skein drain --include-shut-off "

@@ -6,7 +6,7 @@
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/orders/drain.h"
 
-/* Every list below is [{"vm", "uuid", "host", "autostart"}]. Results are new references. */
+/* Each list is [{"vm", "uuid", "host", "autostart", "desired"}]. Results are new references. */
 
 /* Of a list of VMs as in a snapshot or in /v1/vms. */
 json_t *shut_off_of_vms(const json_t *vms, const struct drain_hosts *hosts);

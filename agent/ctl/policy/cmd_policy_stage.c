@@ -46,7 +46,7 @@ static const struct table_column list_columns[] = {
     {"BY", .cell = promoter_cell},
     {"SHADOW", .path = "shadow.digest", .most = 12},
     {"LEVEL", .cell = level_cell},
-    {"LAST OUTCOME", .path = "run.outcome", .other = "shadow_run.outcome"},
+    {"LAST OUTCOME", .path = "activity.message"},
 };
 
 /* As in a comparison of texts: "-" only the active version would, "+" only the one in shadow. */
