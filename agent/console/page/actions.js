@@ -11,8 +11,8 @@ const RESERVE_SECONDS = 60 // the signed request arrives within this time, and t
 /** @param {Vm} vm */
 export const isShutOff = (vm) => vm.state === 'stopped'
 
-/** @param {Vm} vm @param {string} to */
-export const startCommand = (vm, to) => ({ type: 'migrate', vm: vm.name, uuid: vm.uuid, to, start: true })
+/** @param {Vm} vm @param {string} to @param {number} [seconds] for which no policy stops it */
+export const startCommand = (vm, to, seconds) => ({ type: 'migrate', vm: vm.name, uuid: vm.uuid, to, start: true, run_for_seconds: seconds })
 
 /** @param {Pick<Vm, 'uuid'>} vm */
 export const whyPath = (vm) => `/v1/vms/${encodeURIComponent(vm.uuid)}/why`

@@ -3,6 +3,7 @@ import { isShutOff, moveCommand, startCommand } from './actions.js'
 import { copyCell } from './copies.js'
 import { h } from './dom.js'
 import { count, percent, sentence, share } from './format.js'
+import { choice, DURATIONS } from './forms.js'
 import { measures } from './measures.js'
 import { actionButton, card, hostLink, longTable, signed, unready } from './parts.js'
 import { needsRight } from './rights.js'
@@ -12,12 +13,22 @@ import { needsRight } from './rights.js'
 /** @typedef {{code: string, message: string, remedy: string | null, plan?: string}} Reason */
 /** The response of GET /v1/vms/UUID/why. @typedef {{reasons: Reason[], destinations: Destination[], parameters: object | null, warnings: string[]}} Why */
 
+/** The choice applies to one VM. An empty value is the default of skein vm start. */
+let runTime = { uuid: '', seconds: '' }
+
+/** @param {Vm} vm */
+const secondsOf = (vm) => (runTime.uuid === vm.uuid ? runTime.seconds : '')
+
+/** @param {Vm} vm */
+const runTimeChoice = (vm) => h('p', {}, choice('Keep it running', 'run_for', [['', 'until a policy’s next stop'], ...DURATIONS.map(([seconds, label]) => /** @type {[string, string]} */ ([seconds, `for at least ${label}`]))],
+  secondsOf(vm), (seconds) => { runTime = { uuid: vm.uuid, seconds } }))
+
 /** @param {View} view @param {Vm} vm @param {Why} why @param {Destination} to */
 function moveButton(view, vm, { parameters }, to) {
   let label = to.action === 'start' ? `Start on ${to.host}` : `Migrate to ${to.host}`
   if (to.rank === null && to.message) label += ' anyway'
   const request = async () => (to.action === 'start'
-    ? signed(view, '/v1/migrations', startCommand(vm, to.host))
+    ? signed(view, '/v1/migrations', startCommand(vm, to.host, Number(secondsOf(vm)) || undefined))
     : signed(view, '/v1/migrations', ...await moveCommand(vm, to.host, parameters)))
   return actionButton(label, `migrate ${label}`, request, undefined, needsRight(view, 'migrate'))
 }
@@ -46,5 +57,6 @@ export function destinationsCard(view, vm, why, copies) {
       fit > 0 && ' Each button creates a plan, which you review before anything happens.',
       fit > 0 && why.parameters && ' A migration copies the VM’s local disks, and its plan lists the files that are copied and deleted.'),
     h('p', { class: 'warning' }, why.warnings.map(sentence).join(' ')),
+    h('div', {}, why.destinations.some((to) => to.possible && to.action === 'start') && runTimeChoice(vm)),
     longTable(titles, why.destinations.map(cells), 'host'))
 }

@@ -3,6 +3,7 @@ import { call, callBehind } from './api.js'
 import { h } from './dom.js'
 import { count, duration, memory, sentence, time } from './format.js'
 import { choice, field, form, submitButton } from './forms.js'
+import { nextOf } from './measures.js'
 import { badge, card, figures, hostLink, listed, longTable, orderButton, planLink, refusals, signed, signedBy, unready, vmLink } from './parts.js'
 import { planParts } from './plan.js'
 import { progressNote, warningList } from './progress.js'
@@ -10,6 +11,7 @@ import { progressNote, warningList } from './progress.js'
 /**
  * @typedef {import('./types.js').View} View
  * @typedef {{vm: string, uuid: string}} Named
+ * @typedef {Named & Pick<import('./types.js').Vm, 'desired'> & {autostart?: boolean}} ShutOff
  *
  * @typedef {object} Drain
  * @property {string} host
@@ -18,7 +20,7 @@ import { progressNote, warningList } from './progress.js'
  * @property {number} [unlisted] further VMs, whose names are not known
  * @property {Named[]} away those that have left
  * @property {number} moving
- * @property {{vm: string, autostart: boolean}[]} [shut_off]
+ * @property {ShutOff[]} [shut_off]
  * @property {string | null} deadline
  * @property {import('./types.js').PlanSummary[]} plans
  * @property {import('./types.js').Refusal[]} blocked
@@ -33,7 +35,7 @@ import { progressNote, warningList } from './progress.js'
  * @property {(Named & {from: string, to: string, ms: number, downtime_ms: number, mib: number})[]} moves
  * @property {(Named & {message: string, relax: string | null, fallback: string})[]} blocked
  * @property {string[]} wakes
- * @property {(Named & {host: string, autostart?: boolean})[]} [shut_off]
+ * @property {ShutOff[]} [shut_off]
  * @property {import('./types.js').Warning[]} [warnings]
  * @property {string[]} [unlisted_hosts]
  * @property {{text: string, vms: string[]}[]} [cautions]
@@ -81,7 +83,14 @@ function restoreButtons(host, view) {
   ]
 }
 
-/** @param {{vm: string, autostart?: boolean}[]} shutOff */
+/** One line for all VMs that start for the same reason. @param {ShutOff[]} shutOff */
+function dueStarts(shutOff) {
+  const statements = [...new Set(shutOff.map(nextOf))].filter(Boolean)
+  return h('ul', { class: 'starts' }, statements.map((next) =>
+    h('li', {}, listed(shutOff.filter((one) => nextOf(one) === next).map((one) => vmLink(one.vm, one.uuid))), `: ${next}`)))
+}
+
+/** @param {ShutOff[]} shutOff */
 function describeAutostarts(shutOff) {
   const names = shutOff.filter((one) => one.autostart).map((one) => one.vm)
   return names.length > 0 && `When the host boots, it starts ${names.join(', ')}.`
@@ -99,6 +108,7 @@ export function drainCard(work, view) {
     warningList(work.warnings ?? []),
     h('p', {}, tally(work)),
     h('p', { class: 'warning' }, ['draining', 'maintenance'].includes(state) && describeAutostarts(work.shut_off ?? [])),
+    dueStarts(work.shut_off ?? []),
     h('ul', { class: 'steps' }, work.plans.map((plan) => h('li', {}, badge(plan.state), ' ', planLink(plan.id, `${plan.reason} (${count(plan.actions, 'action')})`)))),
     h('div', {}, work.blocked.length > 0 && [h('h3', {}, 'VMs that cannot migrate'), refusals(work.blocked), state === 'draining' && fallbackForm(work, view)]),
     h('p', {}, offersMaintenance && button('Begin maintenance', 'maintenance'),
@@ -114,6 +124,7 @@ function previewParts({ ms, moves, blocked, wakes, shut_off: shutOff = [], short
     warningList(warnings),
     unlisted.length > 0 && h('p', { class: 'warning' }, `VMs may be running on ${unlisted.join(', ')}, which has not listed them. Check that its hypervisor responds.`),
     h('p', {}, shutOff.length > 0 && ['These VMs are shut off, and stay on the host: ', ...listed(shutOff.map((one) => vmLink(one.vm, one.uuid))), '.']),
+    dueStarts(shutOff),
     autostarts && h('p', { class: 'warning' }, autostarts),
     h('p', {}, wakes.length > 0 && `The plan wakes ${wakes.join(', ')}.`),
     h('ul', { class: 'warning' }, shortfalls.map((one) => h('li', {}, `After the drain, ${one.vm} could not restart if ${one.host} failed: ${one.reason}`))),

@@ -5,7 +5,7 @@ import { coolingCard } from './cooling.js'
 import { h, s } from './dom.js'
 import { byName, count, percent, quantity, share } from './format.js'
 import { FIGURED, fleetMap, vmsPerDot } from './map.js'
-import { actionsOf, alarmOf, figureOf, isDown, keeps, levelOf, measures, overheats, shadeOf, speaks, stateOf } from './measures.js'
+import { actionsOf, alarmOf, figureOf, isDown, isVmDown, keeps, levelOf, measures, nextOf, overheats, shadeOf, speaks, stateOf } from './measures.js'
 import { savingInWords, summaryCard } from './night.js'
 import { badge, figures, hostAddress, hostLink, planLink, tileInWords, vmLink, withPlans } from './parts.js'
 import { idleDetails } from './status.js'
@@ -72,19 +72,36 @@ function look(host, measure) {
   return `host${shade}${stateOf(host) === 'up' ? '' : ' off'}${alarmOf(host)}`
 }
 
+/** The classes of VMs in a tile, the most important first. */
+const KINDS = ['failed', 'moves', 'stays', '', 'due', 'rests']
+
+/** @param {Vm} vm @param {Set<string>} moving @returns {[string, string]} its class, and the same in words */
+function kindOf(vm, moving) {
+  if (isVmDown(vm)) return ['failed', `is ${vm.availability ?? vm.state}`]
+  if (moving.has(vm.uuid)) return ['moves', 'has a migration planned']
+  if (vm.state === 'stopped') return [vm.desired?.next ? 'due' : 'rests', 'is stopped']
+  if (keeps(vm)) return ['stays', 'cannot move']
+  return vm.state === 'running' ? ['', ''] : ['rests', `is ${vm.state}`]
+}
+
+/** @param {Vm} vm @param {Set<string>} moving */
+function vmChip(vm, moving) {
+  const [kind, state] = kindOf(vm, moving)
+  const words = [state, nextOf(vm)].filter(Boolean).join(', and ')
+  return h('li', { class: kind, title: words && `${vm.name} ${words}` }, vmLink(vm.name, vm.uuid), words && h('span', { class: 'hidden' }, ` ${words}`))
+}
+
 /** A host by its VMs' names, those of interest first. @param {Tile} tile @param {Measure} measure @param {Set<string>} moving */
 function largeTile({ host, vms, count: all, leave, arrive }, measure, moving) {
   /** @param {Vm} vm */
-  const kind = (vm) => (moving.has(vm.uuid) ? 'moves' : keeps(vm) ? 'stays' : vm.state === 'running' ? '' : 'rests')
-  const order = ['moves', 'stays', '', 'rests']
-  const first = [...vms].sort((a, b) => order.indexOf(kind(a)) - order.indexOf(kind(b)) || byName(a.name, b.name)).slice(0, NAMED)
+  const rank = (vm) => KINDS.indexOf(kindOf(vm, moving)[0])
+  const first = [...vms].sort((a, b) => rank(a) - rank(b) || byName(a.name, b.name)).slice(0, NAMED)
   const others = Object.values(measures).filter((one) => one !== (overheats(host) ? measures.heat : measure) && one.level(host) !== null)
   return h('li', { class: look(host, measure), id: `host-${host.name}` },
     h('p', { class: 'name' }, hostLink(host.name), ' ', h('span', {}, speaks(host) && figureOf(host, measure))),
     h('p', { class: 'rest' }, speaks(host) && others.map((one) => `${one === measures.cpu || one === measures.memory ? `${one.label} ` : ''}${one.text(host)}`).join(' · ')),
     h('p', {}, stateOf(host) !== 'up' && badge(stateOf(host)), ' ', overheats(host) && badge('too hot'), ' ', leave > 0 && badge(`${leave} outgoing`), ' ', arrive > 0 && badge(`${arrive} incoming`)),
-    h('ul', { class: 'vms' }, first.map((vm) => h('li', { class: kind(vm) }, vmLink(vm.name, vm.uuid),
-      kind(vm) !== '' && h('span', { class: 'hidden' }, moving.has(vm.uuid) ? ' has a migration planned' : keeps(vm) ? ' cannot move' : ` is ${vm.state}`))),
+    h('ul', { class: 'vms' }, first.map((vm) => vmChip(vm, moving)),
     all > first.length && h('li', { class: 'more' }, count(all - first.length, first.length > 0 ? 'more VM' : 'VM'))))
 }
 
@@ -165,7 +182,7 @@ async function found({ fleet }) {
 
 /** What the tiles' signs mean. @param {Tile[]} tiles */
 function signs(tiles) {
-  if (tiles.length <= FEW) return ['→ migration planned']
+  if (tiles.length <= FEW) return ['→ migration planned', '✕ down or unknown', '◷ will start']
   const perDot = tiles.length > MANY ? vmsPerDot(tiles) : vmsPerSquare(tiles)
   return ['↑ outgoing, ↓ incoming', `▪ ${perDot === 1 ? 'one VM' : count(perDot, 'VM')}`, ...(tiles.length > MANY ? [`values shown for the top ${FIGURED} hosts`] : [])]
 }

@@ -3,7 +3,8 @@ import { call, callBehind } from './api.js'
 import { h } from './dom.js'
 import { byName, count, sentence, time } from './format.js'
 import { checkbox, deliberateForm, field, form, submitButton } from './forms.js'
-import { badge, card, figures, hostLink, listed, longTable, orderButton, pageButton, signed, unready, vmLink } from './parts.js'
+import { actionButton, badge, card, figures, hostLink, listed, longTable, orderButton, pageButton, signed, unready, vmLink } from './parts.js'
+import { needsRole } from './rights.js'
 import { selectionPath } from './tags.js'
 
 /**
@@ -22,6 +23,7 @@ import { selectionPath } from './tags.js'
  * @property {Obstacle | null} [shortfall]
  * @property {{vms: string[], problem: string | null} | null} [start_after]
  * @property {string | null} waiting
+ * @property {{code: string, message: string}} [way_back] of an unprotected VM whose host is unreachable
  *
  * @typedef {{host: string, reachable: boolean, agent_stopped: boolean, loss: number | null, lost_at: string | null, last_seen_at: string | null, proven: boolean, last_proof: {kind: string, by: string | null, at: string} | null}} HaHost
  * @typedef {{person: string, at: string, tags: string[], fencers: string[], fence_timeout_s: number, fences_per_hour: number, power_on: boolean, problem: string | null}} Consent
@@ -75,7 +77,35 @@ export function lossCards(ha, view) {
 }
 
 /** @param {HaVm} vm */
-const hasFailed = (vm) => ['down', 'panicked', 'io-error'].includes(vm.availability)
+const hasFailed = (vm) => ['down', 'panicked', 'io-error'].includes(vm.availability) || vm.way_back !== undefined
+
+/** The last definition that the user has asked for, until the user leaves the page. @type {{uuid: string, xml: string} | null} */
+let definition = null
+addEventListener('hashchange', () => { definition = null })
+
+/** @param {HaVm} vm @param {View} view */
+function definitionButton(vm, view) {
+  const read = async () => {
+    definition = await call(`/v1/vms/${encodeURIComponent(vm.uuid)}/definition`)
+    view.redraw()
+    return ''
+  }
+  return actionButton('Start it on another host …', `definition ${vm.uuid}`, read, undefined, needsRole(view, ['operator', 'approver', 'admin']))
+}
+
+/** The steps of skein ha definition, for the one of these VMs that the user has chosen. @param {HaVm[]} vms */
+function definitionSteps(vms) {
+  const vm = vms.find((one) => one.way_back && one.uuid === definition?.uuid)
+  return h('div', { id: 'definition', role: 'status' }, vm && [h('h3', {}, `Start ${vm.name} on another host`),
+    h('ol', {}, h('li', { class: 'warning' }, `Make sure that ${vm.host} stays off. If the VM runs twice, it can corrupt its disks.`),
+      h('li', {}, 'On the other host, save the XML below as vm.xml, and run: ', h('code', {}, `virsh define vm.xml && virsh start ${vm.uuid}`)),
+      h('li', {}, `When ${vm.host} returns, remove the old definition there.`)),
+    h('pre', {}, definition?.xml)])
+}
+
+/** @param {HaVm} vm @param {View} view */
+const vmButtons = (vm, view) => [vm.way_back?.code === 'define-elsewhere' && definitionButton(vm, view),
+  vm.way_back?.code === 'local-disk' && pageButton(`Open ${vm.host}`, 'host', vm.host), ...failureButtons([vm], view)]
 
 /** A VM that is paused by an I/O error gets no button, because its storage must be repaired first. @param {HaVm[]} failed @param {View} view */
 function failureButtons(failed, view) {
@@ -94,14 +124,16 @@ function failureButtons(failed, view) {
 function failureOf(vm) {
   if (vm.availability === 'io-error') return 'An I/O error has paused the VM. Repair its storage, then resume the VM on its host.'
   if (vm.availability === 'panicked') return 'The guest has panicked. A restart discards its memory.'
+  if (vm.way_back) return vm.way_back.message
   return sentence(vm.waiting) || (vm.protected ? 'Skein is restarting this VM.' : `Not protected: ${vm.obstacle?.reason}`)
 }
 
-/** The VMs that stopped without a shutdown, have panicked, or are paused by an I/O error. @param {Ha} ha @param {View} view */
+/** The VMs that stopped without a shutdown, have panicked, are paused by an I/O error, or are unprotected on an unreachable host. @param {Ha} ha @param {View} view */
 export function downCard({ vms }, view) {
   const failed = vms.filter(hasFailed)
   return failed.length > 0 && card(count(failed.length, 'failed VM'),
-    longTable(['VM', 'Host', 'Status', 'Action'], failed.map((vm) => [vmLink(vm.name, vm.uuid), hostLink(vm.host), [badge(vm.availability), ' ', failureOf(vm)], failureButtons([vm], view)]), 'VM'),
+    longTable(['VM', 'Host', 'Status', 'Action'], failed.map((vm) => [vmLink(vm.name, vm.uuid), hostLink(vm.host), [badge(vm.availability), ' ', failureOf(vm)], vmButtons(vm, view)]), 'VM'),
+    definitionSteps(failed),
     h('p', {}, failed.length > 1 && failureButtons(failed, view)))
 }
 
@@ -113,7 +145,8 @@ export function protectionCard(vm, view) {
       : h('p', {}, `If ${vm.host} fails while this VM is running, Skein restarts the VM on another host.`),
     h('p', {}, vm.start_after && `The VM starts after ${vm.start_after.vms.join(', ')}. ${vm.start_after.problem ?? ''}`),
     h('p', { class: 'warning' }, hasFailed(vm) && failureOf(vm)),
-    h('p', {}, failureButtons([vm], view)))
+    h('p', {}, vmButtons(vm, view)),
+    definitionSteps([vm]))
 }
 
 /** One row for each reason. @param {HaVm[]} vms */

@@ -5,7 +5,7 @@ import { copiesCard, readCopies } from './copies.js'
 import { h } from './dom.js'
 import { count, memory, quantity } from './format.js'
 import { downCard, haOfHost, isLost, lossCards, protectionOf } from './ha.js'
-import { isDown, keeps, measures, speaks, stateOf, withRefusals } from './measures.js'
+import { isDown, keeps, measures, nextOf, speaks, stateOf, withRefusals } from './measures.js'
 import { badge, card, figures, heatBadge, longTable, orderButton, pageButton, reasonList, table, vmLink } from './parts.js'
 import { powerCard } from './power.js'
 import { hostTags, tagCard, tagText } from './tags.js'
@@ -13,8 +13,8 @@ import { timelineCard } from './timeline.js'
 
 /** @param {import('./types.js').Vm[]} vms @param {import('./ha.js').Ha | undefined} ha */
 function vmTable(vms, ha) {
-  return longTable(['VM', 'State', 'HA', 'Cores in use', 'Memory', 'Owner', 'Tags', 'Migration blocker'], vms.map((vm) => [
-    vmLink(vm.name, vm.uuid), badge(vm.availability ?? vm.state), protectionOf(ha?.vms.find((one) => one.uuid === vm.uuid) ?? vm),
+  return longTable(['VM', 'State', 'Upcoming', 'HA', 'Cores in use', 'Memory', 'Owner', 'Tags', 'Migration blocker'], vms.map((vm) => [
+    vmLink(vm.name, vm.uuid), badge(vm.availability ?? vm.state), nextOf(vm), protectionOf(ha?.vms.find((one) => one.uuid === vm.uuid) ?? vm),
     quantity(vm.cpu_used_cores, `of ${vm.vcpus ?? '?'}`), memory(vm.memory_mib), vm.owner, tagText(vm.tags), keeps(vm)]), 'VM')
 }
 

@@ -32,8 +32,9 @@ const STEP_BUTTONS = [
   ['BREAKER_OPEN', () => pageButton('Show the plans', 'plans')],
   ['NO_POLICY', () => pageButton('Show the policies', 'policies')],
   ['CONFIRM_OFF FENCING', ({ host }) => pageButton(`Confirm that ${host} is off …`, 'host', host)],
-  ['START_AGENT', ({ host }) => pageButton(`Open ${host}`, 'host', host)],
-  ['RESTART_WAITS RESTARTING UNPROTECTED', () => pageButton('Show the VMs', 'ha')],
+  ['START_AGENT CHECK_HOST', ({ host }) => pageButton(`Open ${host}`, 'host', host)],
+  ['UNPROTECTED', ({ host }) => pageButton('Decide about these VMs …', 'host', host)],
+  ['RESTART_WAITS RESTARTING', () => pageButton('Show the VMs', 'ha')],
 ]
 
 /** The panel appears at once, and fills in when the agent has answered. @param {View} view @returns {Incidents | undefined} */

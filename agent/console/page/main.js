@@ -86,7 +86,7 @@ function route() {
  */
 async function readVms(all) {
   try {
-    const { vms, partial } = await callSeldom(`/v1/vms?fields=name,uuid,host,state,${KEEPERS}${all ? '' : `&having=${KEEPERS}`}`)
+    const { vms, partial } = await callSeldom(`/v1/vms?fields=name,uuid,host,state,availability,desired.next,${KEEPERS}${all ? '' : `&having=${KEEPERS}`}`)
     return { vms, lacks: partial ? 'The leader is not responding, so only the VMs of this agent’s host are listed by name.' : '' }
   } catch (error) {
     if (!(error instanceof Refused) || error.status === 0 || error.status === 401) throw error

@@ -1,5 +1,5 @@
 /** What is read off a host or a VM, wherever it is shown. */
-import { percent, quantity, share } from './format.js'
+import { percent, quantity, sentence, share } from './format.js'
 
 /** @typedef {import('./types.js').Host} Host @typedef {import('./types.js').Vm} Vm */
 /** @typedef {{label: string, text: (host: Host) => string, level: (host: Host) => number | null}} Measure */
@@ -79,6 +79,12 @@ export function keeps(vm) {
   if (vm.refused) return vm.refused
   return vm.local_disk_mib && !vm.drain_copies_disks ? 'has a local disk, and storage.local does not let a drain copy it' : ''
 }
+
+/** Whether the VM should run, and does not or may not. @param {Vm} vm */
+export const isVmDown = (vm) => vm.availability !== undefined || vm.state === 'crashed'
+
+/** The agent's words for what happens to the VM next; '' if nothing does. @param {Pick<Vm, 'desired'>} vm */
+export const nextOf = (vm) => sentence(vm.desired?.next?.message)
 
 /** A held VM still moves for a drain or a request, so it is not flagged. @param {Vm} vm */
 export const isHeld = (vm) => vm.hold_until !== undefined && new Date(vm.hold_until) > new Date()

@@ -165,7 +165,7 @@ function buttons(plan, view) {
 /** The agent's summary, which stands beside the buttons. @param {Plan} plan */
 const consequences = ({ impact, differs = [] }) => h('div', { id: 'impact' },
   warningList([...impact?.warnings ?? [], ...differs.map((fact) => ({ code: 'changed', message: `changed since the plan was made: ${fact}`, remedy: null }))]),
-  h('ul', {}, (impact?.effects ?? []).map(({ code, message }) => h('li', { 'data-code': code }, message))))
+  h('ul', {}, (impact?.effects ?? []).map(({ code, message }) => h('li', { 'data-code': code }, sentence(message)))))
 
 /** @param {Plan} plan @returns {[string, string][]} */
 function costs({ impact, body }) {

@@ -88,8 +88,12 @@ function automation({ active, automation: level, limits }) {
 /** @param {import('./policy.js').Shown} policy @param {import('./types.js').View} view */
 function controls(policy, view) {
   const modes = policy.built_in ? ['manual', 'auto'] : ['off', 'shadow', 'manual', 'auto']
-  /** @param {string} to */
-  const rights = (to) => (to === 'manual' ? needsRole(view, ['approver', 'admin']) : needsRight(view, to === 'auto' ? 'order' : 'policy-switch'))
+  /** Without an active version, the level manual also activates one. @param {string} to */
+  const rights = (to) => {
+    if (to === 'manual') return needsRole(view, policy.active || policy.built_in ? ['approver', 'admin'] : ['admin'])
+    if (to === 'shadow' && !policy.active && !policy.shadow) return needsRight(view, 'policy-shadow')
+    return needsRight(view, to === 'auto' ? 'order' : 'policy-switch')
+  }
   return h('p', { class: 'toolbar' }, modeSwitch(`State of ${policy.name}`, modes, policy.mode ?? '', (to) => setMode(view, policy, to), rights), pageButton('Parameters …', 'policy', policy.name))
 }
 
@@ -126,6 +130,7 @@ export async function policiesPage(view) {
   const { policies, available = [], paused } = await call('/v1/policies')
   return [h('h1', {}, 'Policies'),
     h('p', { class: 'small' }, 'A policy is off, in shadow mode (it is evaluated but creates no plans), manual (its plans need approval) or automatic.'),
+    h('p', { id: 'levels', class: 'warning' }, needsRole(view, ['approver', 'admin']).disabled && 'Your role cannot switch a policy on, or take it out of shadow mode. Ask an approver or an admin.'),
     paused !== undefined && pause(paused, view),
     ...policies.map((policy) => one(policy, view)),
     available.length > 0 && card('Shipped policies that are not in use', table(['Policy', 'State'], available.map((name) => [name, controls({ name, mode: 'off' }, view)])))]

@@ -12,7 +12,7 @@ export async function readRights(person) {
   return { user: user && { name: user.name, roles: user.roles }, commands }
 }
 
-/** Returns the attributes that disable a control, with the reason, unless the user has one of the roles. @param {import('./types.js').View} view @param {string[]} roles */
+/** Returns the attributes that disable a control, with the reason, unless the user has one of the roles. @param {import('./types.js').View} view @param {string[]} roles @returns {{disabled?: boolean, title?: string}} */
 export function needsRole({ fleet: { rights: { user } } }, roles) {
   if (!user || roles.some((role) => user.roles.includes(role))) return {}
   return { disabled: true, title: `This requires the ${roles.join(' or ')} role.` }

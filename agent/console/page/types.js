@@ -23,6 +23,7 @@
  * @property {string} host
  * @property {string} [availability] 'down', or 'unknown' if its host is unreachable
  * @property {string} state
+ * @property {{next?: {code: string, message: string}}} [desired]
  * @property {boolean} [protected]
  * @property {boolean} [restartable] added by the page
  * @property {string} [owner]

@@ -6,7 +6,7 @@ import { byName, count, memory, quantity } from './format.js'
 import { choice, DURATIONS, field, form, submitButton } from './forms.js'
 import { protectionOf } from './ha.js'
 import { readHolds } from './holds.js'
-import { isHeld, KEEPERS, keeps } from './measures.js'
+import { isHeld, KEEPERS, keeps, nextOf } from './measures.js'
 import { ACCEPTED, badge, hostLink, pageButton, signed, unready, vmLink } from './parts.js'
 import { draftRule } from './rule.js'
 import { readTags, selectionPath, tagCommand, tagText } from './tags.js'
@@ -16,13 +16,14 @@ import { readTags, selectionPath, tagCommand, tagText } from './tags.js'
 
 const PAGE = 50
 const SIGNED_MAX = 100 // the maximum number of VMs in one signed command
-const FIELDS = `name,uuid,host,state,availability,protected,owner,tags,vcpus,cpu_used_cores,memory_mib,hold_until,${KEEPERS}`
+const FIELDS = `name,uuid,host,state,availability,desired.next,protected,owner,tags,vcpus,cpu_used_cores,memory_mib,hold_until,${KEEPERS}`
 
 /** @type {Column[]} */
 const COLUMNS = [
   { title: 'VM', value: (vm) => vm.name },
   { title: 'Host', value: (vm) => vm.host, cell: (vm) => hostLink(vm.host) },
   { title: 'State', value: (vm) => vm.availability ?? vm.state, cell: (vm) => badge(vm.availability ?? vm.state) },
+  { title: 'Upcoming', value: nextOf },
   { title: 'HA', value: protectionOf },
   { title: 'Cores in use', value: (vm) => vm.cpu_used_cores ?? -1, cell: (vm) => !isShutOff(vm) && quantity(vm.cpu_used_cores, `of ${vm.vcpus ?? '?'}`) },
   { title: 'Memory', value: (vm) => vm.memory_mib ?? -1, cell: (vm) => memory(vm.memory_mib) },
