@@ -1,5 +1,5 @@
 // What the scripts here share: the browser, and what is asked of every page. They print "ok TEXT" or "not ok TEXT", one a line.
-// CHROMIUM names the browser, unless FIREFOX does. WIDTH is that of the window, and PATIENCE the timeout in milliseconds. SHOTS, a folder, gets a picture of every page in each width and scheme. With LIGHTHOUSE and without WIDTH, that scores every page, too.
+// CHROMIUM names the browser, unless FIREFOX does. With KEYBOARD, keys replace every click. WIDTH is that of the window, and PATIENCE the timeout in milliseconds. SHOTS, a folder, gets a picture of every page in each width and scheme. With LIGHTHOUSE and without WIDTH, that scores every page, too.
 import { readFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { createServer } from 'node:net'
@@ -45,11 +45,43 @@ export function say(good, text, detail = '') {
   console.log(`${good ? 'ok' : 'not ok'} ${text}${good || detail === '' ? '' : `: ${detail}`}`)
 }
 
+/** Reaches the control with Tab, and presses the keys. @param {import('playwright-core').Locator} target @param {string[]} keys */
+async function operate(target, ...keys) {
+  const { keyboard } = target.page()
+  const isFocused = (element, focuses) => {
+    const control = element.closest('label')?.control ?? element.closest('a, button, input, summary, [tabindex="0"]')
+    if (focuses) control?.focus()
+    return control === document.activeElement
+  }
+  // A redraw can replace the control, or enable it.
+  for (const end = Date.now() + PATIENCE; Date.now() < end; await target.page().waitForTimeout(100)) {
+    if (!await target.evaluate(isFocused, true)) continue
+    await keyboard.press('Shift+Tab')
+    await keyboard.press('Tab')
+    if (!await target.evaluate(isFocused, false)) continue
+    for (const key of keys) await keyboard.press(key)
+    return
+  }
+  throw new Error(`the keyboard does not reach ${target}`)
+}
+
+/** Lets the scripts run unchanged without a mouse. @param {import('playwright-core').Page} page */
+function useKeyboard(page) {
+  Object.assign(Object.getPrototypeOf(page.locator('html')), {
+    click() { return operate(this, 'Enter') },
+    dblclick() { return operate(this, 'Enter', 'Enter') },
+    async check() { if (!await this.isChecked()) await operate(this, 'Space') },
+    async uncheck() { if (await this.isChecked()) await operate(this, 'Space') },
+  })
+  Object.assign(page, { click: (selector) => page.locator(selector).first().click(), check: (selector) => page.locator(selector).first().check() })
+}
+
 /** A page that notes its errors, and requests to anywhere else. @param {string} url @returns {Promise<Page>} */
 export async function open(url) {
   const context = await browser.newContext({ viewport: { width: WIDTH, height: WIDTH < 800 ? 740 : 1000 }, locale: 'en-GB', timezoneId: 'Asia/Tokyo' })
   const page = Object.assign(await context.newPage(), { problems: /** @type {string[]} */ ([]) })
   page.setDefaultTimeout(PATIENCE)
+  if (process.env.KEYBOARD) useKeyboard(page)
   page.on('pageerror', (error) => !error.message.includes(SCREENSHOT_STYLE) && page.problems.push(error.message))
   page.on('console', (message) => message.type() === 'error' && page.problems.push(message.text()))
   page.on('request', (request) => {

@@ -2,7 +2,7 @@
 # All daily tasks of 40-daily.sh, and the table of 10,000 VMs, in Firefox at desktop and phone width.
 #
 # needs: simulated browser firefox
-# duration: 260
+# duration: 200
 # timeout: 2400
 # covers: agent/console/ agent/ctl/console/ tests/page/ tests/e2e/console/40-daily.sh
 set -eu
@@ -12,4 +12,3 @@ set -eu
 FIREFOX=$(command -v firefox-esr || command -v firefox) || skip_test "there is no Firefox"
 export FIREFOX
 every_task_in_both_widths
-check "previews and warnings" env WIDTH=1400 "$E2E/console/45-previews.sh"

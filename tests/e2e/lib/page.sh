@@ -32,3 +32,12 @@ every_task_in_both_widths() {
         check "the table of 10,000 VMs, $WIDTH pixels wide" page made_up table
     done
 }
+
+# What the console answers and signs, with the keyboard at desktop width, and with the mouse at phone width.
+every_answer_in_both_widths() {
+    local script
+    for script in 45-previews 47-answers; do
+        check "$script by keyboard, 1400 pixels wide" env WIDTH=1400 KEYBOARD=1 "$E2E/console/$script.sh"
+        check "$script, 390 pixels wide" env WIDTH=390 "$E2E/console/$script.sh"
+    done
+}
