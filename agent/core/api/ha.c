@@ -10,6 +10,8 @@
 #include "agent/core/state/capacity.h"
 #include "planner/core/model/tag_list.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
+#include "proto/local_hold.h"
 
 /* ---- VMs ---- */
 
@@ -41,8 +43,27 @@ const char *api_ha_availability(const struct api_context *c, const Skein__VmReco
     return ha_get_vm_fault(vm) == HA_FAULT(IO_ERROR) ? "io-error" : "running";
 }
 
+/* A hold on the VM's own host, or a backup, can outlast "hold_until". */
+static void mark_local_hold(json_t *vm)
+{
+    JSON_EACH (item, json_at(vm, "blockers")) {
+        const char *blocker = or_empty(json_string_value(item));
+        msec end = local_hold_end(blocker);
+        if (end == 0 && starts_with(blocker, "BACKUP: ")) {
+            json_put_string(vm, "held_locally_until", "the backup ends");
+            return;
+        }
+        if (end > 0 && (text_at(vm, "hold_until") == NULL || end > time_at(vm, "hold_until"))) {
+            json_put_string(vm, "held_locally_until", TIME_TEXT(end));
+            return;
+        }
+    }
+}
+
 void api_mark_vms(const struct api_context *c, json_t *vms)
 {
+    JSON_EACH (vm, vms)
+        mark_local_hold(vm);
     _cleanup_(api_schedules_done) struct api_schedules schedules = api_get_schedules(c);
     for (size_t i = 0; c->state != NULL && i < json_array_size(vms); i++) {
         json_t *o = json_array_get(vms, i);

@@ -7,7 +7,6 @@
 #include "agent/ctl/show/text.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
-#include "proto/local_hold.h"
 
 /* "role=web,tier=front" */
 static char *tags_cell(const json_t *item)
@@ -81,20 +80,6 @@ static const struct table_column host_columns[] = {
 
 /* ---- VMs ---- */
 
-/* Formats the end of the VM's hold for the table, including a local hold or a backup. */
-static char *held_cell(const json_t *vm)
-{
-    JSON_EACH (item, json_at(vm, "blockers")) {
-        const char *blocker = or_empty(json_string_value(item));
-        msec end = local_hold_end(blocker);
-        if (end == 0 && starts_with(blocker, "BACKUP: "))
-            return xstrdup("the backup ends");
-        if (end > 0 && (text_at(vm, "hold_until") == NULL || end > time_at(vm, "hold_until")))
-            return xstrdup(TIME_TEXT(end));
-    }
-    return xstrdup(text_of(vm, "hold_until"));
-}
-
 /* Lists the VM's blockers, and the devices that keep it on its host while it runs. */
 static char *blockers_cell(const json_t *vm)
 {
@@ -119,7 +104,8 @@ static const struct table_column vm_columns[] = {
     {"MEMORY", .path = "memory_mib", .unit = CELL_MIB},
     {"DIRTY MIB/S", .path = "dirty_mib_s", .unit = CELL_MILLI},
     {"MOVES 24H", .path = "moves_24h", .unit = CELL_NUMBER},
-    {"HELD UNTIL", .cell = held_cell, .optional = true, .captured = true},
+    {"HELD UNTIL", .path = "held_locally_until", .other = "hold_until", .absent = "",
+     .optional = true, .captured = true},
     {"OWNER", .path = "owner", .wide = true},
     {"PRIORITY", .path = "priority", .unit = CELL_NUMBER, .wide = true},
     {"UUID", .path = "uuid", .wide = true},

@@ -105,11 +105,10 @@ static void test_vms(void **unused _unused_)
            "VM   HOST STATE   VCPUS CPU MEMORY DIRTY MIB/S MOVES 24H HELD UNTIL\n"
            "web1 hv1  running     4   -  8 GiB           -         2 \n",
            "warning: the leader is not responding; showing only this host's data\n");
-    answer_with(
-        "GET", "/v1/vms", 200,
-        "{\"vms\":[{\"name\":\"db1\",\"tags\":{\"role\":\"db\"},\"blockers\":[\"BACKUP: the VM "
-        "has a local hold until 2030-12-24T22:00:00Z (nightly); wait\"]},"
-        "{\"name\":\"web1\",\"blockers\":[\"BACKUP: disk vda got an overlay\"]}]}");
+    answer_with("GET", "/v1/vms", 200,
+                "{\"vms\":[{\"name\":\"db1\",\"tags\":{\"role\":\"db\"},"
+                "\"hold_until\":\"2030-12-24T22:00:00Z\"},"
+                "{\"name\":\"web1\",\"held_locally_until\":\"the backup ends\"}]}");
     assert_int_equal(skein("vm list"), 0);
     assert_says(" 2030-12-24T22:00:00Z\n");
     assert_says(" the backup ends\n");

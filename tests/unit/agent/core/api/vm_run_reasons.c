@@ -1,4 +1,4 @@
-/* What skein why and the VM lists say about an unprotected VM that should run, and does not. */
+/* What skein why and the VM lists say about a VM that is down or held. */
 #include "tests/unit/agent/core/api/api_fixture.h"
 
 #include "agent/core/api/ha.h"
@@ -97,11 +97,31 @@ static void a_dead_host_has_a_way_back_for_each_vm(void **state _unused_)
     }
 }
 
+static void the_list_has_the_end_of_a_local_hold(void **state _unused_)
+{
+    static const char nightly[] = "BACKUP: the VM has a local hold until 2030-12-24T22:00:00Z (a)";
+    static const char *const cases[][3] = {
+        {nightly, NULL, "2030-12-24T22:00:00"},
+        {nightly, "2031-01-01T00:00:00Z", NULL},
+        {"BACKUP: disk vda got an overlay", NULL, "the backup ends"},
+    };
+    struct world *w = world_new("hv1");
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_json_ json_t *vms = json_pack("[{s:s, s:[s], s:s*}]", "uuid", UUID, "blockers",
+                                               cases[i][0], "hold_until", cases[i][1]);
+        api_mark_vms(&w->c, vms);
+        const char *end = text_at(json_array_get(vms, 0), "held_locally_until");
+        assert_true(cases[i][2] != NULL ? starts_with(or_empty(end), cases[i][2]) : end == NULL);
+    }
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_limit_on_crash_restarts_is_named),
         cmocka_unit_test(a_dead_host_has_a_way_back_for_each_vm),
+        cmocka_unit_test(the_list_has_the_end_of_a_local_hold),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
