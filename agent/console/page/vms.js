@@ -81,11 +81,12 @@ function matching(all, view) {
   return rows.filter((row) => words.every((word) => has(row, word)))
 }
 
-/** One signature covers all the VMs, which stay selected if it is refused. @param {Vm[]} vms @param {() => Promise<string>} sign */
-async function applyTo(vms, sign) {
+/** One signature covers all the VMs, which stay selected if it is refused. @param {View} view @param {Vm[]} vms @param {() => Promise<string>} sign */
+async function applyTo(view, vms, sign) {
   if (vms.length > SIGNED_MAX) throw new Error(`One signature covers at most ${SIGNED_MAX} VMs. Select fewer.`)
   const said = await sign()
   for (const vm of vms) chosen.uuids.delete(vm.uuid)
+  view.redraw()
   return said
 }
 
@@ -108,11 +109,11 @@ async function releaseAll(view, vms) {
 
 /** @type {Record<string, {label: string, type: string, fields?: Child, run: (view: View, vms: Vm[], entered: import('./forms.js').Entered) => Promise<string>}>} */
 const ACTIONS = {
-  move: { type: 'migrate', label: 'Migrate to the best hosts', run: (view, vms) => applyTo(vms, () => moveAll(view, vms, false)) },
-  start: { type: 'migrate', label: 'Start on the best hosts', run: (view, vms) => applyTo(vms, () => moveAll(view, vms, true)) },
+  move: { type: 'migrate', label: 'Migrate to the best hosts', run: (view, vms) => applyTo(view, vms, () => moveAll(view, vms, false)) },
+  start: { type: 'migrate', label: 'Start on the best hosts', run: (view, vms) => applyTo(view, vms, () => moveAll(view, vms, true)) },
   hold: { type: 'hold', label: 'Hold on their hosts', fields: choice('For', 'seconds', DURATIONS),
-    run: (view, vms, { number }) => applyTo(vms, () => signed(view, '/v1/holds', holdCommand(vms, number('seconds')))) },
-  release: { type: 'release-all', label: 'Release their holds', run: (view, vms) => applyTo(vms, () => releaseAll(view, vms)) },
+    run: (view, vms, { number }) => applyTo(view, vms, () => signed(view, '/v1/holds', holdCommand(vms, number('seconds')))) },
+  release: { type: 'release-all', label: 'Release their holds', run: (view, vms) => applyTo(view, vms, () => releaseAll(view, vms)) },
   tag: { type: 'config-set', label: 'Set a tag', fields: field('Tag', 'tag', { placeholder: 'key=value', required: true }),
     run: async (view, vms, { text }) => signed(view, '/v1/config', tagCommand('vm', vms.map((vm) => vm.uuid), await readTags(text('tag')))) },
   rule: { type: 'rule-add', label: 'Add a rule for them', run: async (_view, vms) => draftRule(vms) },
