@@ -24,10 +24,15 @@ page.on('dialog', (dialog) => {
   void (agrees ? dialog.accept() : dialog.dismiss())
 })
 let signatures = 0
-let asked // the last request for a preview
-page.on('request', (request) => {
-  signatures += request.url().endsWith('/console/sign')
-  if (request.url().endsWith('/v1/commands/check')) asked = request.postDataJSON()
+page.on('request', (request) => { signatures += request.url().endsWith('/console/sign') })
+
+/** Keeps the page's last request for a preview in globalThis.asked. Firefox's driver does not report the bodies of requests. */
+const recordPreviews = () => page.evaluate(() => {
+  const send = fetch
+  globalThis.fetch = (path, options) => {
+    if (path === '/v1/commands/check') globalThis.asked = JSON.parse(options.body)
+    return send(path, options)
+  }
 })
 
 const button = (name, within = page.locator('main')) => within.getByRole('button', { name, exact: true })
@@ -157,6 +162,7 @@ await run({
     say(api('/v1/vms').vms.find((vm) => vm.name === 'web1').host === 'hv1', 'a VM migrates with its local disk')
   },
   async holds() {
+    await recordPreviews()
     colleague('vm', 'hold', '--for', '24h', '--reason', 'benchmark', 'db1')
     admin('host', 'cordon', 'hv3')
     await go(page, `#/vm/${uuid(0)}`)
@@ -164,6 +170,7 @@ await run({
     say(await button('Migrate to hv3 anyway').count() === 0, 'a hold does not hide a host’s own obstacle')
     say(/replaces the hold of db1 .*which bert set .*benchmark/.test(await decline(button('Hold'))), 'the console asks before it replaces a colleague’s hold')
     say(api('/v1/holds').holds[0].person === 'bert', 'and the hold stays')
+    const asked = await page.evaluate(() => globalThis.asked)
     const { command, ...fromCli } = JSON.parse(admin('vm', 'hold', '--dry-run', '--for', `${asked.command.seconds}s`, '-o', 'json', 'db1').replace(/^warning: .*/m, '')).previews[0]
     const fromApi = JSON.parse(admin('api', 'POST', '/v1/commands/check', JSON.stringify({ command, user: asked.user })))
     const listed = (text) => text.split('\n').filter((line) => line.startsWith('  - ')).map((line) => line.slice(4)).join('|')
