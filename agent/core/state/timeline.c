@@ -207,23 +207,16 @@ void timeline_note_command(struct timeline *t, const struct admin_command *c, ms
     }
 }
 
-/* Appends text like "role=db, room removed". Returns false if no tag of the subject changes. */
-static bool describe_tags(const json_t *command, const char *subject, struct buf *text)
+/* Appends text like "role=db, room removed". */
+static void describe_tags(const json_t *tags, struct buf *text)
 {
-    JSON_EACH_MEMBER (key, value, json_object_get(command, "values")) {
-        struct tag_key tag;
-        /* This runs for each subject of a command, and parsing all keys would take too long. */
-        if (subject == NULL || strstr(key, subject) == NULL)
-            continue;
-        if (!tag_setting_parse(key, &tag) || !text_is(subject, tag.id))
-            continue;
-        buf_addf(text, "%s%s", text->len > 0 ? ", " : "", tag.key);
+    JSON_EACH_MEMBER (name, value, tags) {
+        buf_addf(text, "%s%s", text->len > 0 ? ", " : "", name);
         if (json_is_string(value))
             buf_addf(text, "=%s", json_string_value(value));
         else
             buf_adds(text, " removed");
     }
-    return text->len > 0;
 }
 
 /* Describes a standing order that was added or removed, with its policy if that is known. */
@@ -249,13 +242,15 @@ static void describe_order(const struct state *st, const json_t *command, struct
 
 /* Returns a description of the change and the signer's reason, which the caller frees. Settings are
  * listed by key only, because their values can be secrets. */
-static char *describe_command(const struct state *st, const json_t *command, const char *subject)
+static char *describe_command(const struct state *st, const json_t *command, const json_t *tags)
 {
     struct buf text = {0};
     const char *reason = text_of(command, "reason");
     if (st->last.kind == STATE_ORDER)
         describe_order(st, command, &text);
-    else if (!describe_tags(command, subject, &text) && !uuid_is_valid(st->last.about))
+    else if (tags != NULL)
+        describe_tags(tags, &text);
+    else if (!uuid_is_valid(st->last.about))
         buf_adds(&text, st->last.about);
     if (st->last.kind == STATE_POLICY && text_at(command, "to") != NULL)
         buf_addf(&text, " is %s", text_at(command, "to"));
@@ -267,12 +262,14 @@ static char *describe_command(const struct state *st, const json_t *command, con
     return buf_take(&text);
 }
 
-static void note_subject(struct state *st, const struct trust_command *c, const char *event,
+/* `tags` has the subject's tags that the command changes, or is NULL. */
+static void note_subject(struct state *st, const struct trust_command *c, const json_t *tags,
                          const char *host, const char *uuid, const json_t *changes)
 {
+    const char *event = tags != NULL ? "tag" : command_type(c);
     Skein__TimelineRecord *r = record_new(event, st->last.at, c->person);
     const Skein__VmRecord *vm = uuid != NULL ? ha_vm(state_ha(st), uuid) : NULL;
-    _cleanup_(freep) char *why = describe_command(st, c->command, uuid != NULL ? uuid : host);
+    _cleanup_(freep) char *why = describe_command(st, c->command, tags);
     r->host = label(host);
     r->uuid = label(uuid);
     r->vm = label(vm != NULL ? vm->name : NULL);
@@ -287,16 +284,22 @@ static void note_subject(struct state *st, const struct trust_command *c, const 
 /* Adds a record for each host and VM whose tags the command changes, and returns their number. */
 static size_t note_tags(struct state *st, const struct trust_command *c, const json_t *changes)
 {
-    _cleanup_json_ json_t *seen = json_object();
+    _cleanup_json_ json_t *subjects = json_object(); /* {id: {"is_host": ..., "tags": {...}}} */
     JSON_EACH_MEMBER (key, value, settings_command_values(c)) {
         struct tag_key tag;
-        if (!tag_setting_parse(key, &tag) || json_object_get(seen, tag.id) != NULL)
+        if (!tag_setting_parse(key, &tag))
             continue;
-        json_object_set_new(seen, tag.id, json_true());
-        note_subject(st, c, "tag", tag.kind == TAG_HOST ? tag.id : NULL,
-                     tag.kind == TAG_VM ? tag.id : NULL, json_object_get(changes, tag.id));
+        if (json_object_get(subjects, tag.id) == NULL)
+            json_object_set_new(subjects, tag.id,
+                                json_pack("{s:b, s:{}}", "is_host", tag.kind == TAG_HOST, "tags"));
+        json_object_set(json_object_get(json_object_get(subjects, tag.id), "tags"), tag.key, value);
     }
-    return json_object_size(seen);
+    JSON_EACH_MEMBER (id, subject, subjects) {
+        bool is_host = json_path_is_true(subject, "is_host");
+        note_subject(st, c, json_object_get(subject, "tags"), is_host ? id : NULL,
+                     is_host ? NULL : id, json_object_get(changes, id));
+    }
+    return json_object_size(subjects);
 }
 
 void timeline_add_command(struct state *st, const struct trust_command *c, const json_t *before)
@@ -317,10 +320,9 @@ void timeline_add_command(struct state *st, const struct trust_command *c, const
     _cleanup_json_ json_t *changes = changes_compare(before, after);
     const json_t *other_than_tags = json_object_get(changes, "");
     if (json_array_size(uuids) == 0 && (note_tags(st, c, changes) == 0 || other_than_tags != NULL))
-        note_subject(st, c, command_type(c), host, NULL, other_than_tags);
+        note_subject(st, c, NULL, host, NULL, other_than_tags);
     for (size_t i = 0; i < json_array_size(uuids); i++)
-        note_subject(st, c, command_type(c), host, json_string_value(json_array_get(uuids, i)),
-                     NULL);
+        note_subject(st, c, NULL, host, json_string_value(json_array_get(uuids, i)), NULL);
 }
 
 void timeline_add_trust_change(struct state *st, const char *author, const char *what)
