@@ -111,6 +111,20 @@ static void vm_follows_unconfirmed_departure(struct sim *s)
     EXPECT_WITHIN(s, 4 * MINUTE, ha_running_on(s, 2) == HV4);
 }
 
+/* The silent source is in the room of the destination, and its last list has the VM. */
+static void vm_follows_silent_source(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:{s:s}}", "type", "config-set", "values",
+                                    "limits.inflow_per_host", "1")));
+    json_t *moves = json_pack("[{s:s, s:s}, {s:s, s:s}]", "uuid", s->uuids[0], "to", "hv2", "uuid",
+                              s->uuids[1], "to", "hv2");
+    EXPECT(s, all_send_as(s, "cora", json_pack("{s:s, s:o}", "type", "spread", "moves", moves)));
+    EXPECT_WITHIN(s, MINUTE, count_arrivals(s, HV2) == 1);
+    int first = s->migrations[0].active ? 0 : 1;
+    ha_power_off(s, &s->hosts[s->migrations[first].from], 8 * MINUTE);
+    EXPECT_WITHIN(s, 4 * MINUTE, ha_running_on(s, 1 - first) == HV2);
+}
+
 /* The VM cannot start on its host, so a user moves it while the cluster start still waits. */
 static void vm_moves_offline_during_start(struct sim *s)
 {
@@ -207,6 +221,8 @@ const struct all_scenario all_record_scenarios[] = {
     {"arrival-loses-power-beside-silent-source", 5, "ha", "4",
      .play = arrival_loses_power_beside_silent_source, .arrange = slow_migrations},
     {"vm-follows-unconfirmed-departure", 5, "", "141", .play = vm_follows_unconfirmed_departure,
+     .arrange = slow_migrations},
+    {"vm-follows-silent-source", 6, "", "46", .play = vm_follows_silent_source,
      .arrange = slow_migrations},
     {"vm-moves-offline-during-start", 4, "", "4", .play = vm_moves_offline_during_start},
     {"vm-moves-offline-during-start-0.7", 4, "", "4", .play = vm_moves_offline_during_start,

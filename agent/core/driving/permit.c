@@ -249,7 +249,7 @@ static const char *domain_of(const struct drive *v, const char *host)
 
 /* Returns true if an action may depend on one of an earlier step. A VM that stays occupies its
  * host. It also counts for the rules of that host's failure domain, which the validation checks
- * if that host reports the VM. */
+ * if that host's last list has the VM. */
 static bool may_rest_on(const struct drive *v, const struct plan_move *m,
                         const struct plan_move *earlier)
 {
@@ -258,12 +258,13 @@ static bool may_rest_on(const struct drive *v, const struct plan_move *m,
     if (plan_move_is_in_place(m) || plan_move_is_in_place(earlier))
         return false;
     const Skein__VmDetail *vm;
-    enum tri has_stayed = facts_find_vm(v->view, v->s, earlier, &vm);
-    if (earlier->type == PLAN_MIGRATE && has_stayed == TRI_NO)
+    if (earlier->type == PLAN_MIGRATE && facts_find_vm(v->view, v->s, earlier, &vm) == TRI_NO)
         return false;
     if (strcmp(earlier->from, m->to) == 0)
         return true;
-    return has_stayed != TRI_YES && strcmp(domain_of(v, earlier->from), domain_of(v, m->to)) == 0;
+    if (strcmp(domain_of(v, earlier->from), domain_of(v, m->to)) != 0)
+        return false;
+    return reports_recall_vm(view_find(v->view, earlier->from), earlier->uuid, &vm) != TRI_YES;
 }
 
 /* The move of an earlier step that did not come about and that this one may rest on, or NULL. */
