@@ -446,6 +446,20 @@ static void copy_command(struct settings *s, const Skein__SettingsCommand *c, co
     }
 }
 
+struct settings *settings_copy_for_keys(const struct settings *s, const json_t *keys)
+{
+    struct settings *copy = settings_new();
+    /* A command counts towards the usage until its last value is gone, so it is copied whole. */
+    JSON_EACH_MEMBER (key, unused, keys) {
+        const Skein__SettingsCommand *c = command_of(s, key);
+        if (c != NULL && command_of(copy, key) == NULL)
+            copy_command(copy, c, NULL);
+    }
+    copy->usage = s->usage;
+    copy->message->changed_ms = s->message->changed_ms;
+    return copy;
+}
+
 /* Applies the parts of a message of changes that need no signature. A full copy can omit any key,
  * so a removal needs none either. */
 static void begin_changes(struct settings *s, const Skein__Settings *m)

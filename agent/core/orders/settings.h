@@ -66,6 +66,9 @@ size_t settings_list_bucket(const struct settings *s, size_t bucket,
 json_t *settings_changed_keys(const struct settings *s, msec since);
 /* Returns the same changes as a new message for settings_restore() or settings_learn(), or NULL. */
 Skein__Settings *settings_changes(const struct settings *s, msec since);
+/* Returns a store on which changes of these keys, the members of an object, succeed or fail as they
+ * would on s. It has the usage of s, but may lack the other keys. */
+struct settings *settings_copy_for_keys(const struct settings *s, const json_t *keys);
 
 /* Checks the syntax of a verified command and the signer's role. */
 int settings_check(const struct trust_command *c, struct err *err);

@@ -74,6 +74,8 @@ int batch_read(const uint8_t *list, size_t len, struct batch *ret, struct err *e
     if (json_array_size(parts) == 0 || json_array_size(parts) > BATCH_COMMANDS_MAX)
         return err_set(err, ERR_LIMIT, "a batch must have 1 to %d commands", BATCH_COMMANDS_MAX);
     size_t n_values = 0;
+    ret->keys = json_object();
+    ret->has_only_settings = true;
     JSON_EACH_AT (i, part, parts) {
         char *text;
         n_values += json_object_size(json_at(part, "payload.command.values"));
@@ -87,8 +89,13 @@ int batch_read(const uint8_t *list, size_t len, struct batch *ret, struct err *e
         ret->sources[i] = TAKE_PTR(source);
         ret->envelopes[ret->n++].data = (uint8_t *)text;
         set_text(ret->plans[i], sizeof ret->plans[i], text_at(part, "payload.command.plan"));
-        if (starts_with(text_of(part, "payload.command.type"), "ha-"))
+        const char *type = text_of(part, "payload.command.type");
+        if (starts_with(type, "ha-"))
             ret->changes_ha = true;
+        if (text_is(type, SETTINGS_VERB))
+            json_object_update(ret->keys, json_at(part, "payload.command.values"));
+        else
+            ret->has_only_settings = false;
     }
     return 0;
 }
@@ -99,6 +106,7 @@ void batch_done(struct batch *batch)
         free(batch->envelopes[i].data);
         json_decref(batch->sources[i]);
     }
+    json_decref(TAKE_PTR(batch->keys));
     batch->n = 0;
 }
 
@@ -137,8 +145,11 @@ int batch_try(struct state *st, const ProtobufCBinaryData *list, struct err *err
     st->last.command = true;
     if (batch_check_version(st, err) < 0 || batch_read(list->data, list->len, &batch, err) < 0)
         return -(int)err->code;
-    const struct trial_needs needs = {
-        .plans = batch.plans, .n_plans = batch.n, .settings = true, .inventory = batch.changes_ha};
+    const struct trial_needs needs = {.plans = batch.plans,
+                                      .n_plans = batch.n,
+                                      .settings = true,
+                                      .only_keys = batch.has_only_settings ? batch.keys : NULL,
+                                      .inventory = batch.changes_ha};
     if (trial_new(st, &needs, &trial, err) < 0)
         return -(int)err->code;
     int rc = apply_all(trial, &st->last, &batch, err);

@@ -18,7 +18,8 @@ struct batch {
     json_t *sources[BATCH_COMMANDS_MAX];               /* owned; of policy versions, or NULL */
     char plans[BATCH_COMMANDS_MAX][PLAN_ID_SIZE];      /* the plan that each command names, or "" */
     size_t n;
-    bool changes_ha;
+    json_t *keys; /* owned; the settings and tags that the commands change */
+    bool has_only_settings, changes_ha;
 };
 
 /* Returns true if the entry has a list of envelopes. */

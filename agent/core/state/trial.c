@@ -31,7 +31,7 @@ int trial_new(const struct state *st, const struct trial_needs *needs, struct st
             plans[needed.n_plans++] = st->plans[i];
     needed.agreed = NULL;
     needed.timeline = trial->timeline;
-    if (!needs->settings)
+    if (!needs->settings || needs->only_keys != NULL)
         needed.settings = trial->settings;
     if (!needs->inventory)
         needed.ha = trial->ha;
@@ -42,6 +42,10 @@ int trial_new(const struct state *st, const struct trial_needs *needs, struct st
     skein__state_image__free_unpacked(image, NULL);
     if (rc < 0)
         return rc;
+    if (needs->only_keys != NULL) {
+        settings_free(trial->settings);
+        trial->settings = settings_copy_for_keys(st->settings, needs->only_keys);
+    }
     trial->is_trial = true;
     trial->agreed = st->agreed;
     *ret = TAKE_PTR(trial);

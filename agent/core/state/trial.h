@@ -10,6 +10,7 @@ struct trial_needs {
     const char (*plans)[PLAN_ID_SIZE];
     size_t n_plans;
     bool settings, inventory, roll;
+    const json_t *only_keys; /* the commands depend on no other settings and tags; may be NULL */
 };
 
 /* The copy has no history, and borrows the agreed roster from st. Free it with trial_free(). */

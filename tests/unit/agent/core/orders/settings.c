@@ -107,6 +107,34 @@ static void a_host_accepts_only_signed_values(void **state _unused_)
     skein__settings__free_unpacked(changes, NULL);
 }
 
+static void apply_values(struct settings *s, const char *values)
+{
+    struct trust_command c = {.roles = TRUST_ADMIN, .command = set(values)};
+    const ProtobufCBinaryData envelope = {.len = strlen(values), .data = (uint8_t *)values};
+    struct err err;
+    assert_ok(settings_apply(s, &c, &envelope, 1, &err), &err);
+    json_decref(c.command);
+}
+
+static void a_copy_for_some_keys_follows_the_usage_of_the_whole(void **state _unused_)
+{
+    _cleanup_(settings_freep) struct settings *s = settings_new();
+    apply_values(s, "{\"tag.a\": \"1\", \"tag.b\": \"2\"}");
+    apply_values(s, "{\"c\": \"3\"}");
+    apply_values(s, "{\"tag.d\": \"4\"}");
+    const char *change = "{\"tag.a\": null, \"c\": \"5\", \"tag.e\": \"6\"}";
+    _cleanup_json_ json_t *keys = json_loads(change, 0, NULL);
+    _cleanup_(settings_freep) struct settings *copy = settings_copy_for_keys(s, keys);
+    assert_null(settings_get(copy, "tag.d"));
+    assert_string_equal(settings_get(copy, "c"), "3");
+
+    apply_values(s, change);
+    apply_values(copy, change);
+    struct settings_usage whole = settings_get_usage(s), part = settings_get_usage(copy);
+    assert_memory_equal(&whole, &part, sizeof whole);
+    assert_int_equal(settings_changed_at(copy), settings_changed_at(s));
+}
+
 static void a_full_store_still_accepts_changes_and_removals(void **state _unused_)
 {
     _cleanup_(settings_freep) struct settings *s = settings_new();
@@ -285,6 +313,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(values_are_replicated_and_not_audited),
         cmocka_unit_test(a_host_accepts_only_signed_values),
+        cmocka_unit_test(a_copy_for_some_keys_follows_the_usage_of_the_whole),
         cmocka_unit_test(a_full_store_still_accepts_changes_and_removals),
         cmocka_unit_test(changes_and_full_copies_give_the_same_store),
         cmocka_unit_test(a_host_never_accepts_a_revoked_order_again),
