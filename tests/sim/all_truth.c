@@ -158,11 +158,6 @@ static void note_permit(struct sim *s, const struct plan *p, const struct plan_m
     /* The class "start" ends the shutdown of the fallback "restart". */
     if (m->type == PLAN_START && list_has_word("user start", ' ', p->body->class))
         vm->start_requested = true;
-    /* High availability does that instead if the restored host has failed. */
-    const struct all_vm *v = &s->all->vms[sim_vm_index(s, m->uuid)];
-    if (m->type == PLAN_START && v->drain_stop != DRAIN_STOP_NONE &&
-        !admin_drains(state_admin(s->witness), s->hosts[v->drained_host].name))
-        vm->start_requested = true;
     if (m->type == PLAN_COPY_STORAGE)
         s->all->vms[sim_vm_index(s, m->uuid)].disk_moving_at = s->now;
 }
@@ -277,6 +272,17 @@ static void note_started_vms(struct sim *s)
     }
 }
 
+/* The end of a drain ends the shutdown of its fallback "restart", even if another drain follows. */
+static void note_ended_drains(struct sim *s)
+{
+    for (int vm = 0; vm < s->n_vms; vm++) {
+        const struct all_vm *v = &s->all->vms[vm];
+        if (v->drain_stop != DRAIN_STOP_NONE &&
+            !admin_drains(state_admin(s->witness), s->hosts[v->drained_host].name))
+            s->ha->vms[vm].start_requested = true;
+    }
+}
+
 static void note_ha_disabled(struct sim *s)
 {
     for (int vm = 0; vm < s->n_vms; vm++)
@@ -328,6 +334,7 @@ void all_check_committed(struct sim *s, const struct state_change *change)
     for (int i = 0; i < s->n_hosts; i++)
         keep_since(s, &s->all->hosts[i].closed_since, !all_is_open(s, i));
     note_started_vms(s);
+    note_ended_drains(s);
     if (change->kind == STATE_CLUSTER)
         check_cluster_stage(s, change->stage);
     if (change->kind == STATE_HA && change->ha == HA_ACKNOWLEDGE)
