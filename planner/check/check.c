@@ -235,8 +235,14 @@ static void check_start(struct checker *c, const char *id, const json_t *a)
         find(c, id, FIT_MOVABLE, "the memory size or vCPU count of %s is not known", name);
     /* The check of an earlier migration has made sure that the VM's local disks come along. */
     bool has_arrived = vm->at == to && to != vm->home;
+    /* A cordon blocks only arrivals. */
+    bool passes_cordon = to == vm->home && text_is(c->w.hosts[to].state, "cordoned");
+    if (passes_cordon)
+        world_set_host_state(&c->w, to, "up");
     const char *problem = vm->home < 0 ? "the VM's previous host is not known"
                                        : world_incompatible(&c->w, v, vm->home, to, has_arrived);
+    if (passes_cordon)
+        world_set_host_state(&c->w, to, "cordoned");
     if (problem != NULL)
         find(c, id, FIT_COMPATIBILITY, "%s on %s: %s", name, c->w.hosts[to].name, problem);
     if (vm->home >= 0)

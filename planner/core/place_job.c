@@ -300,6 +300,10 @@ static void stage(struct place_job *job, const struct model_vm *like)
         staging->storage = m->hosts[like->host].storage;
         staging->n_storage = m->hosts[like->host].n_storage;
     }
+    /* A cordon blocks only arrivals, but the VM stays only if the request names its host. */
+    bool stays = like != NULL && job->kind == PLACE_START && job->only_host == like->host;
+    if (stays && m->hosts[like->host].state == HOST_CORDONED)
+        m->hosts[like->host].state = HOST_UP;
     if (like != NULL)
         staging->arch = m->hosts[like->host].arch;
     if (like != NULL && job->kind == PLACE_START) { /* its own saved state is not in its way */

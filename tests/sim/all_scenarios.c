@@ -458,7 +458,7 @@ static void restore_waits_for_down_vm(struct sim *s)
     send_for_hosts(s, "cordon", HV3);
     send_for_hosts(s, "drain", HV1);
     EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4 && !has_open_plan(s));
-    send_for_hosts(s, "cordon", HV4); /* keeps the VM down after the reboot */
+    send_for_hosts(s, "drain", HV4); /* keeps the VM down after the reboot */
     ha_power_off(s, &s->hosts[HV4], 3 * MINUTE);
     restart_all_agents(s);
     run_for(s, MINUTE);

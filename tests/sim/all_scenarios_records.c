@@ -8,7 +8,9 @@
 /* skein host remove migrates the shut-off VMs, and then stops the agent. */
 static void down_vm_leaves_removed_host(struct sim *s)
 {
-    send_for_hosts(s, "cordon", HV4); /* keeps the VM down after the reboot */
+    /* The hold keeps the VM down after the reboot. */
+    EXPECT(s, all_send(s, json_pack("{s:s, s:s, s:i}", "type", "hold", "uuid", s->uuids[0],
+                                    "seconds", 600)));
     ha_power_off(s, &s->hosts[HV4], MINUTE);
     run_for(s, 2 * MINUTE);
     EXPECT(s, has_finding(s, "SKEIN_VMS_DOWN"));

@@ -24,6 +24,41 @@ static void unprotected_vm_keeps_crashing(struct sim *s)
     EXPECT(s, ha_running_on(s, 0) < 0 && has_finding(s, "SKEIN_VMS_DOWN"));
 }
 
+static void cordoned_host_starts_its_vm(struct sim *s)
+{
+    send_for_hosts(s, "cordon", HV4);
+    ha_kill_vm(s, 0);
+    EXPECT_WITHIN(s, 30000, ha_running_on(s, 0) == HV4);
+    run_for(s, 20000);
+    ha_power_off(s, &s->hosts[HV4], MINUTE);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4);
+}
+
+/* The cordon ends the drain, and no other host can take the VM. */
+static void cordoned_host_starts_stopped_vm(struct sim *s)
+{
+    drain_with_restart(s, HV4);
+    send_for_hosts(s, "cordon", HV4);
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) == HV4);
+}
+
+static void pin_vms_with_old_agents(struct sim *s)
+{
+    pin_vms(s);
+    run_old_agents(s);
+}
+
+/* The voters of 0.7.0 would refuse the permit. */
+static void cordon_delays_start_during_upgrade(struct sim *s)
+{
+    drain_with_restart(s, HV4);
+    send_for_hosts(s, "cordon", HV4);
+    for (msec until = s->now + MINUTE; s->now < until; step(s))
+        EXPECT(s, !has_open_plan(s));
+    send_for_hosts(s, "uncordon", HV4);
+    EXPECT_WITHIN(s, MINUTE, ha_running_on(s, 0) == HV4);
+}
+
 /* The freeze still stops the start that follows the end of a drain. */
 static void host_returns_in_freeze(struct sim *s)
 {
@@ -202,6 +237,11 @@ const struct all_scenario all_start_scenarios[] = {
     {"vm-is-deleted-while-cluster-is-down", 4, "ha", "44",
      .play = vm_is_deleted_while_cluster_is_down},
     {"unprotected-vm-keeps-crashing", 4, "", "4", .play = unprotected_vm_keeps_crashing},
+    {"cordoned-host-starts-its-vm", 4, "", "4", .play = cordoned_host_starts_its_vm},
+    {"cordoned-host-starts-stopped-vm", 4, "", "4", .play = cordoned_host_starts_stopped_vm,
+     .arrange = pin_vms},
+    {"cordon-delays-start-during-upgrade", 4, "", "4", .play = cordon_delays_start_during_upgrade,
+     .arrange = pin_vms_with_old_agents},
     {"host-returns-in-freeze", 4, "", "42", .play = host_returns_in_freeze, .arrange = pin_vms},
     {"start-passes-waiting-start", 4, "", "42", .play = start_passes_waiting_start,
      .arrange = delay_starts_on_hv2},

@@ -7,6 +7,7 @@
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/backoff.h"
 #include "agent/core/state/hosts.h"
+#include "agent/core/state/starts.h"
 #include "proto/base/texts.h"
 
 #define NEW_PLAN_MS 30000
@@ -215,6 +216,7 @@ static int check_user_commands(const struct candidate *c, struct admission *ret)
     struct err err;
     if (admin_check_move(state_admin(state), body, c->item->move, c->p->made_at, c->wall, &err) <
             0 ||
+        state_check_start_despite_cordon(state, c->item->move, &err) < 0 ||
         admission_check_policy(state, body, &err) < 0)
         return err_set(&ret->why, ERR_CANCELLED, "%s", err.msg);
     if (c->item->move->type == PLAN_STANDBY)

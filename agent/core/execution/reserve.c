@@ -4,6 +4,7 @@
 #include "agent/core/execution/reserve_priv.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/model/concurrency.h"
+#include "agent/core/plan/cordon.h"
 #include "agent/core/plan/guest_return.h"
 #include "agent/core/sites/site_mapping.h"
 #include "agent/core/state/state.h"
@@ -426,6 +427,7 @@ void reserve_request(struct reserve *r, struct step *s, const char *from, uint64
     if (move->map != NULL)
         h->map = *move->map;
     h->returns = plan_move_restarts_in_place(move);
+    h->starts_defined_vm = plan_move_starts_defined_vm(move);
     h->is_guest_return = plan_is_guest_return(body);
     h->vm = (Skein__VmDetail *)codec_copy(&q->vm->base);
     hold_wait_for(h, from, id);

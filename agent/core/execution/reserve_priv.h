@@ -34,6 +34,7 @@ struct hold {
     struct migration_choice how;
     struct site_map map;
     bool returns;              /* a restart on the host that ran the VM before it rebooted */
+    bool starts_defined_vm;    /* see plan/cordon.h */
     bool is_guest_return;      /* see plan/guest_return.h */
     bool unknown_here;         /* no definition of the VM was here before */
     bool was_incoming;         /* this host has listed the VM as incoming */

@@ -78,6 +78,8 @@ static bool accepts(const Skein__HostSummary *s, const struct hold *h)
 {
     if (s->state == SKEIN__HOST_STATE__HOST_DRAINING)
         return h->is_guest_return && !s->shuts_down;
+    if (s->state == SKEIN__HOST_STATE__HOST_CORDONED)
+        return h->starts_defined_vm;
     return s->state == SKEIN__HOST_STATE__HOST_UP;
 }
 

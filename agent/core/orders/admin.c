@@ -1,4 +1,5 @@
 #include "agent/core/orders/admin_priv.h"
+#include "agent/core/plan/cordon.h"
 #include "agent/core/plan/guest_return.h"
 
 #include "agent/core/orders/freeze.h"
@@ -228,6 +229,8 @@ int admin_check_move(const struct admin *a, const struct plan_body *body, const 
             m->vm);
     /* A silent guest returns to its drained host, and the drain then finds it another one. */
     if (to != NULL && to->state == DRAINING && plan_is_guest_return(body))
+        return check_hold(a, body, m, made_at, wall, err);
+    if (to != NULL && to->state == CORDONED && plan_move_starts_defined_vm(m))
         return check_hold(a, body, m, made_at, wall, err);
     if (to != NULL && to->state != UP && (m->type == PLAN_MIGRATE || m->type == PLAN_START))
         return err_set(err, ERR_CANCELLED, "%s accepts no VMs: it was set to %s by %s", m->to,

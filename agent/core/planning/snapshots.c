@@ -123,10 +123,12 @@ struct fleet_model *planning_build_fleet(const struct planning *planning, const 
         planning_drop_back_off(fleet->terms);
     else if (purpose->policy != NULL)
         schedules_add_stopping_vms(planning, s, fleet);
-    /* The hosts and the voters of 0.7.0 refuse such a plan. */
-    if (state_cluster_version(state) < CLUSTER_VERSION_0_8)
-        json_object_set_new(json_object_get(fleet->terms, "decision_state"), "starts_copy_no_disks",
-                            json_true());
+    /* The hosts and the voters of 0.7.0 refuse such plans. */
+    if (state_cluster_version(state) < CLUSTER_VERSION_0_8) {
+        json_t *decision_state = json_object_get(fleet->terms, "decision_state");
+        json_object_set_new(decision_state, "starts_copy_no_disks", json_true());
+        json_object_set_new(decision_state, "starts_obey_cordons", json_true());
+    }
     if (purpose->policy != NULL)
         fleet_add_alerts(fleet, state, purpose->policy, &s->now);
     if (purpose->policy != NULL || purpose->drains)

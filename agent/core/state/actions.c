@@ -3,6 +3,7 @@
 #include "agent/core/state/backoff.h"
 #include "agent/core/state/exclusion.h"
 #include "agent/core/state/hosts.h"
+#include "agent/core/state/starts.h"
 #include "agent/core/state/state_priv.h"
 
 /* ---- permits ---- */
@@ -46,6 +47,8 @@ static int check_permit_plan(const struct state *st, const struct plan *p,
     if (i->move->step != plan_step(p))
         return err_set(err, ERR_CONFLICT, "plan %s: action %s is not part of the current step",
                        p->body->id, i->move->id);
+    if (state_check_start_despite_cordon(st, i->move, err) < 0)
+        return -(int)err->code;
     return admin_check_move(st->admin, p->body, i->move, p->made_at, st->last.at, err);
 }
 

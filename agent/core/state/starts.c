@@ -1,9 +1,11 @@
 #include "agent/core/state/starts.h"
 
 #include "agent/core/ha/single_copy.h"
+#include "agent/core/plan/cordon.h"
 #include "agent/core/state/cluster.h"
 #include "agent/core/state/desired.h"
 #include "agent/core/state/disk_moves.h"
+#include "agent/core/state/version.h"
 
 static bool can_recover(const struct state *st, const Skein__VmRecord *vm)
 {
@@ -52,4 +54,15 @@ enum start_method state_choose_start_method(const struct state *st, const Skein_
     if (state_stop_has_ended(st, &desired))
         return START_METHOD_AFTER_STOP;
     return START_METHOD_NONE;
+}
+
+int state_check_start_despite_cordon(const struct state *st, const struct plan_move *move,
+                                     struct err *err)
+{
+    if (state_cluster_version(st) >= CLUSTER_VERSION_0_8 || !plan_move_starts_defined_vm(move))
+        return 0;
+    if (admin_host_state(state_admin(st), move->to) != SKEIN__HOST_STATE__HOST_CORDONED)
+        return 0;
+    return err_set(err, ERR_CANCELLED,
+                   "%s is cordoned, and starts no VMs until the upgrade has finished", move->to);
 }

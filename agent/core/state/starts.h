@@ -30,4 +30,8 @@ enum start_method {
 enum start_method state_choose_start_method(const struct state *st, const Skein__VmRecord *vm,
                                             msec wall);
 
+/* Refuses a start of a defined VM on a cordoned host for as long as the rules of 0.7.0 apply. */
+int state_check_start_despite_cordon(const struct state *st, const struct plan_move *move,
+                                     struct err *err);
+
 #endif

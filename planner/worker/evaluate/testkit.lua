@@ -216,7 +216,7 @@ local function checked_history(snapshot, given)
 end
 
 local DECISION_KEYS <const> = { "moves", "failures", "waiting", "memory", "active", "inactive", "stopping", "order_budgets",
-                                "approval_rules", "starts_copy_no_disks" }
+                                "approval_rules", "starts_copy_no_disks", "starts_obey_cordons" }
 
 local function check_decision_state(state)
     for key, list in members("decision_state", state) do

@@ -78,11 +78,12 @@ struct planned_starts {
     const struct vm_starts *in;
     struct planner_result *result;
     struct model_base *base;
-    json_t *policies; /* the active ones, as placement_run_on() takes them */
-    json_t *reserved; /* the VMs that have a host, as place_job_init() takes them */
-    int *to;          /* [model's n_vms] the host of a start in this plan, or MODEL_NONE */
-    bool *wake;       /* [n_hosts] */
-    bool may_copy;    /* all hosts can copy the disks of a VM that is to start */
+    json_t *policies;   /* the active ones, as placement_run_on() takes them */
+    json_t *reserved;   /* the VMs that have a host, as place_job_init() takes them */
+    int *to;            /* [model's n_vms] the host of a start in this plan, or MODEL_NONE */
+    bool *wake;         /* [n_hosts] */
+    bool may_copy;      /* all hosts can copy the disks of a VM that is to start */
+    bool obeys_cordons; /* some hosts start not even their own VMs under a cordon */
     int n_actions, n_placements;
 };
 
@@ -159,6 +160,8 @@ static int try_own_host(struct planned_starts *p, int v, struct err *err)
         add_wake(p, m->vms[v].host);
         return 1;
     }
+    if (m->hosts[m->vms[v].host].state == HOST_CORDONED)
+        return 0; /* it is the last resort */
     if (place(p, v, AT_HOME, &answer, err) < 0)
         return -(int)err->code;
     const json_t *rank = json_array_get(json_object_get(answer, "ranking"), 0);
@@ -204,6 +207,7 @@ static const char *explain_other_hosts(const struct planned_starts *p, int v)
 
 static int try_other_hosts(struct planned_starts *p, int v, struct err *err)
 {
+    const struct model *m = p->in->model;
     _cleanup_json_ json_t *anywhere = NULL, *at_home = NULL;
     if (may_change_host(p, v)) {
         if (place(p, v, ANYWHERE, &anywhere, err) < 0)
@@ -211,7 +215,8 @@ static int try_other_hosts(struct planned_starts *p, int v, struct err *err)
         if (take_answer(p, v, anywhere))
             return 0;
     }
-    if (place(p, v, AT_HOME_ALONE, &at_home, err) < 0)
+    bool is_closed = p->obeys_cordons && m->hosts[m->vms[v].host].state == HOST_CORDONED;
+    if (!is_closed && place(p, v, AT_HOME_ALONE, &at_home, err) < 0)
         return -(int)err->code;
     if (take_answer(p, v, at_home))
         return 0;
@@ -222,8 +227,7 @@ static int try_other_hosts(struct planned_starts *p, int v, struct err *err)
     enum fit_code code = fit_code_from_name(text_of(rejected, "code"));
     struct fit_refusal why = {0};
     fit_refuse(&why, code != FIT_COUNT ? code : FIT_LOAD, "cannot start %s: %s%s",
-               vm_label(&p->in->model->vms[v]),
-               text_or(rejected, "message", "its host does not accept it"),
+               vm_label(&m->vms[v]), text_or(rejected, "message", "its host does not accept it"),
                explain_other_hosts(p, v));
     vm_power_add_refusal(p->result, v, &why);
     return 0;
@@ -356,6 +360,7 @@ int vm_starts_plan(const struct vm_starts *starts, struct planner_result *result
     _cleanup_json_ json_t *state = json_loads(or_empty(m->decision_state_json), 0, NULL);
     _cleanup_(planned_starts_done) struct planned_starts p = {
         .may_copy = !json_path_is_true(state, "starts_copy_no_disks"),
+        .obeys_cordons = json_path_is_true(state, "starts_obey_cordons"),
         .in = starts,
         .result = result,
         .policies = m->guards_json != NULL ? json_loads(m->guards_json, 0, NULL) : json_array(),
