@@ -8,6 +8,7 @@
 #include "agent/io/libvirt/storage/open_images.h"
 #include "agent/io/libvirt/storage/overlay.h"
 #include "agent/io/libvirt/storage/overlay_obstacles.h"
+#include "agent/io/libvirt/vm/gate_probe.h"
 #include "proto/base/texts.h"
 
 #define LIVE (VIR_DOMAIN_XML_MIGRATABLE | VIR_DOMAIN_XML_SECURE)
@@ -181,6 +182,9 @@ int difference_begin(struct libvirt *lv, virDomainPtr dom, const struct subject 
         return err_set(err, ERR_UNAVAILABLE, "VM %s can no longer move by difference: %s", move->vm,
                        obstacle != NULL ? obstacle : "its disks have changed");
     }
+    /* This move may have installed the gate only now. A denial spares it the early pass. */
+    if (gate_probe_check_not_denied(err) < 0)
+        return overlay_obstacles_note_gate_failure(lv, move->uuid, err);
     if (check_idle(d, err) < 0 || libvirt_check_mirror(dom, move, err) < 0)
         return -(int)err->code;
     begin_progress(d);
@@ -291,6 +295,8 @@ int difference_send_last(struct difference *d, struct disks_originals *originals
     _cleanup_(freep) char *live = NULL, *persistent = NULL;
     if (create_overlay_files(d, err) < 0)
         return fail_to_freeze(d, err);
+    if (gate_probe_check_runs(d->copy.lv, err) < 0)
+        return overlay_obstacles_note_gate_failure(d->copy.lv, move->uuid, err);
     if (check_idle(d, err) < 0 || restore_elements(d, &d->live, d->live.before, &live, err) < 0 ||
         restore_elements(d, &d->persistent, d->persistent.before, &persistent, err) < 0)
         return -(int)err->code;

@@ -10,6 +10,7 @@
 #include "agent/io/host/storage/kept_copies.h"
 #include "agent/io/libvirt/storage/kept_space.h"
 #include "agent/io/libvirt/storage/overlay.h"
+#include "agent/io/libvirt/vm/gate_probe.h"
 #include "planner/core/model/storage_rule.h"
 #include "proto/base/clock.h"
 #include "proto/base/texts.h"
@@ -30,6 +31,7 @@ struct failure {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct failure failures[FAILURES_KEPT];
 static size_t next_failure;
+static msec gate_failed_until; /* monotonic */
 
 void overlay_obstacles_note_result(struct libvirt *lv, const char *uuid, bool has_failed)
 {
@@ -54,6 +56,34 @@ static bool has_failed_repeatedly(const char *uuid)
         n += text_is(uuid, failures[i].uuid) && clock_mono() - failures[i].at < FAILURE_MS;
     pthread_mutex_unlock(&lock);
     return n >= FAILURES_MAX;
+}
+
+/* ---- the start gate ---- */
+
+int overlay_obstacles_note_gate_failure(struct libvirt *lv, const char *uuid, struct err *err)
+{
+    if (err->code == ERR_INCOMPATIBLE) {
+        pthread_mutex_lock(&lock);
+        gate_failed_until = clock_mono() + FAILURE_MS;
+        pthread_mutex_unlock(&lock);
+        libvirt_note_event(lv, uuid, LIBVIRT_EVENT_CHANGED);
+    }
+    err->code = ERR_UNAVAILABLE;
+    return err_wrap(err, "an overlay needs the start gate");
+}
+
+/* Only the gate keeps a VM that another tool has defined again from starting without its overlay.
+ * A host gets the gate with its first disk copy, so the move itself has the last word. */
+static const char *judge_gate(void)
+{
+    struct err ignored;
+    _cleanup_(freep) char *failure = gate_probe_describe_failure();
+    pthread_mutex_lock(&lock);
+    bool has_failed = clock_mono() < gate_failed_until;
+    pthread_mutex_unlock(&lock);
+    if (has_failed || failure != NULL || gate_probe_check_not_denied(&ignored) < 0)
+        return "libvirt cannot run the start gate on its host";
+    return NULL;
 }
 
 /* ---- the VM ---- */
@@ -146,6 +176,8 @@ static const char *find_obstacle(virDomainPtr dom, const char *text,
     if (!text_is(home->lock_manager, "none") && !text_is(home->lock_manager, "lockd"))
         return "its host's lock manager is not virtlockd";
     const char *obstacle = overlay_obstacles_judge_confinement(text, libvirt, n_disks);
+    if (obstacle == NULL)
+        obstacle = judge_gate();
     if (obstacle != NULL)
         return obstacle;
     if (has_failed_repeatedly(vm->uuid))

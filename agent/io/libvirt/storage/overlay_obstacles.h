@@ -15,6 +15,11 @@ void overlay_obstacles_describe(virDomainPtr dom, const char *text,
  * cause, so the VM's next moves use the full mirror. */
 void overlay_obstacles_note_result(struct libvirt *lv, const char *uuid, bool has_failed);
 
+/* Notes that the start gate has not been seen to work before an overlay was needed. If *err is
+ * ERR_INCOMPATIBLE, the host's next moves use the full mirror. Turns *err into the error of the
+ * move, which lets the leader try again, and returns its negative code. */
+int overlay_obstacles_note_gate_failure(struct libvirt *lv, const char *uuid, struct err *err);
+
 /* Returns why AppArmor or SELinux may keep QEMU from merging the overlays again, or NULL. `text` is
  * the VM's live definition. */
 const char *overlay_obstacles_judge_confinement(const char *text, unsigned long libvirt,

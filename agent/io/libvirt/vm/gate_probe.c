@@ -26,6 +26,10 @@ static struct {
     struct err why;
 } last;
 
+/* The probes share a marker file, so this lock lets one run at a time. */
+static pthread_mutex_t probe_lock = PTHREAD_MUTEX_INITIALIZER;
+static char *has_run_in; /* the circumstances in which libvirt has last run the gate, or NULL */
+
 /* Identifies all that the proof depends on. Policies are loaded from the two directories. */
 static char *describe_circumstances(bool protects_vms)
 {
@@ -60,18 +64,22 @@ static void request_start(virConnectPtr conn, const char *type)
         virDomainDestroy(dom);
 }
 
-static int probe(struct libvirt *lv, bool protects_vms, struct err *err)
+static int run_probe(struct libvirt *lv, bool protects_vms, struct err *err)
 {
     static const char *const types[] = {"qemu", "kvm"}; /* a build of QEMU may lack one of them */
     _cleanup_call_ struct libvirt_call call = {0};
     _cleanup_(freep) char *marker = start_gate_path(lv->state_dir, "", START_GATE_PROBED);
     if (libvirt_begin(lv, &call, err) < 0)
         return -(int)err->code;
+    _cleanup_(freep) char *now = describe_circumstances(true);
+    free(TAKE_PTR(has_run_in));
     unlink(marker);
     for (size_t i = 0; i < ARRAY_SIZE(types); i++) {
         request_start(call.conn, types[i]);
-        if (unlink(marker) == 0)
+        if (unlink(marker) == 0) {
+            has_run_in = TAKE_PTR(now);
             return 0;
+        }
         if (virGetLastErrorCode() == VIR_ERR_HOOK_SCRIPT_FAILED)
             break;
     }
@@ -92,6 +100,27 @@ static int probe(struct libvirt *lv, bool protects_vms, struct err *err)
                    "libvirt does not run the start gate; restart libvirt, and check the audit log "
                    "for a denial (%.100s)",
                    message);
+}
+
+static int probe(struct libvirt *lv, bool protects_vms, struct err *err)
+{
+    pthread_mutex_lock(&probe_lock);
+    int rc = run_probe(lv, protects_vms, err);
+    pthread_mutex_unlock(&probe_lock);
+    return rc;
+}
+
+int gate_probe_check_runs(struct libvirt *lv, struct err *err)
+{
+    if (lv->state_dir == NULL)
+        return err_set(err, ERR_INCOMPATIBLE, "this host has no start gate");
+    _cleanup_(freep) char *now = describe_circumstances(true);
+    pthread_mutex_lock(&probe_lock);
+    int rc = has_run_in != NULL && strcmp(has_run_in, now) == 0 ? 0 : -ERR_UNKNOWN;
+    for (unsigned i = 0; rc < 0 && i <= FAILURES_TOLERATED; i++)
+        rc = run_probe(lv, true, err);
+    pthread_mutex_unlock(&probe_lock);
+    return rc;
 }
 
 /* Returns true and sets *err if a failure is too recent for another probe. */

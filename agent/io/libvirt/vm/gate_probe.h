@@ -16,6 +16,10 @@ int gate_probe_verify(struct libvirt *lv, bool protects_vms, struct err *err);
 /* Returns ERR_INCOMPATIBLE for some hours after libvirt has failed to run a gate for boots. */
 int gate_probe_check_not_denied(struct err *err);
 
+/* Succeeds only if libvirt is known to run the installed gate now, and probes it if necessary.
+ * Returns ERR_INCOMPATIBLE if libvirt cannot run the gate, or has not loaded it. */
+int gate_probe_check_runs(struct libvirt *lv, struct err *err);
+
 /* Discards the result, because the gate has been removed. */
 void gate_probe_forget(const struct libvirt *lv);
 

@@ -10,6 +10,7 @@
 #include "agent/io/libvirt/storage/overlay_obstacles.h"
 #include "agent/io/libvirt/storage/overlay_offline.h"
 #include "agent/io/libvirt/vm/backup.h"
+#include "agent/io/libvirt/vm/gate_probe.h"
 #include "proto/base/texts.h"
 #include "proto/codec.h"
 
@@ -430,6 +431,26 @@ static void only_the_recorded_overlay_is_no_backup(void **state _unused_)
     assert_int_equal(count_backup_blockers("/backup"), 1);
 }
 
+/* libvirt's test driver runs no hooks. The host remembers that, so this test comes last. */
+static void failed_gate_gets_the_full_mirror(void **state _unused_)
+{
+    struct err err = {0};
+    struct hypervisor *hv = NULL;
+    assert_ok(
+        hypervisor_libvirt_ops.open(&(struct hypervisor_conf){0}, "test:///default", &hv, &err),
+        &err);
+    struct libvirt *lv = (struct libvirt *)hv;
+    lv->state_dir = xstrdup(directory);
+    assert_int_equal(virDomainCreate(dom), 0);
+    run("touch disk");
+    assert_int_equal(gate_probe_check_runs(lv, &err), -ERR_INCOMPATIBLE);
+    assert_non_null(strstr(err.msg, "does not run the start gate"));
+    assert_int_equal(overlay_obstacles_note_gate_failure(lv, UUID, &err), -ERR_UNAVAILABLE);
+    expect_obstacle("lockd", 1, "cannot run the start gate");
+    assert_int_equal(virDomainDestroy(dom), 0);
+    hv->ops->close(hv);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -453,6 +474,7 @@ int main(void)
         TEST(overlay_with_only_zeros_is_not_blank),
         TEST(only_the_recorded_overlay_is_hidden),
         TEST(only_the_recorded_overlay_is_no_backup),
+        TEST(failed_gate_gets_the_full_mirror),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
