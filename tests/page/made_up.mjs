@@ -178,7 +178,7 @@ await run({
     await shows(page, '.steps', 'carried out by OpenStack Nova')
     await shows(page, '.steps', 'Migration settings: zstd level 3, 4 connections.')
     await shows(page, '.steps .warning', 'Not encrypted')
-    await shows(page, '.steps .warning', 'Skein copies about 2 GiB of disk data, then deletes /images/a.qcow2 on hv2. That host keeps a private copy for a later move. The destination already has the other 2 GiB.')
+    await shows(page, '.steps .warning', 'Skein copies about 2 GiB of disk data, then turns /images/a.qcow2 into a private copy that hv2 keeps for up to 30 days. The destination already has the other 2 GiB.')
     await shows(page, '.steps .warning', 'Skein copies 1 GiB of disk data, then deletes /images/b.raw on hv2. All is sent, because the destination has no copy.')
     await looks(page, 'running plan')
     const plan = Object.values(answers).find((one) => one.digest)

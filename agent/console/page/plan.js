@@ -57,13 +57,16 @@ function copiedFiles({ type, files, from, to, parameters: how = {} }) {
   if (!files) return how.copy_storage && 'The VM’s local disks are copied.'
   const mib = files.reduce((sum, file) => sum + file.mib, 0)
   if (type === 'prepare-copy') return `Skein reads ${memory(mib)} of disk data, and sends what ${to} does not have yet.`
-  const deleted = files.filter((file) => file.deleted).map((file) => file.path)
+  const deleted = files.filter((file) => file.deleted && !('unchanged_mib' in file)).map((file) => file.path).join(', ')
+  const kept = files.filter((file) => file.deleted && 'unchanged_mib' in file).map((file) => file.path).join(', ')
+  const originals = kept
+    ? `turns ${kept} into a private copy that ${from} keeps for up to 30 days${deleted && `, and deletes ${deleted}`}`
+    : `deletes ${deleted || 'no file'} on ${from}`
   const unchanged = files.reduce((sum, file) => sum + (file.unchanged_mib ?? 0), 0)
   const size = how.copy_storage === 'incremental' ? `up to ${memory(mib)}` : `${unchanged > 0 ? 'about ' : ''}${memory(mib - unchanged)}`
   const reason = files.find((file) => file.full_copy_reason)?.full_copy_reason
   return [
-    `Skein copies ${size} of disk data, then deletes ${deleted.join(', ') || 'no file'} on ${from}.`,
-    files.some((file) => file.deleted && 'unchanged_mib' in file) && 'That host keeps a private copy for a later move.',
+    `Skein copies ${size} of disk data, then ${originals}.`,
     unchanged > 0 && `The destination already has the other ${memory(unchanged)}.`,
     reason && `All is sent, because ${reason}.`,
   ]

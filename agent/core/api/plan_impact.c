@@ -56,7 +56,8 @@ static json_t *list_effects(const struct progress_names *groups)
         [WOKEN] = {"wakes", "wakes"},
         [PUT_TO_SLEEP] = {"powers-off", "powers off"},
         [WITH_DELETED_FILES] = {"deletes-files",
-                                "copies the disks, and then deletes the originals, of"},
+                                "copies the disks, and then deletes the originals or turns them "
+                                "into kept copies, of"},
     };
 
     json_t *list = json_array();

@@ -3,7 +3,7 @@
 
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/inspect/host_files.h"
+#include "agent/ctl/common/host_files.h"
 #include "agent/ctl/inspect/prepare_copies.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"

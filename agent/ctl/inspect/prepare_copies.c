@@ -1,8 +1,8 @@
 #include "agent/ctl/inspect/prepare_copies.h"
 
+#include "agent/ctl/common/host_files.h"
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/vm_find.h"
-#include "agent/ctl/inspect/host_files.h"
 #include "agent/ctl/plan/placement.h"
 #include "agent/ctl/plan/plan_requests.h"
 #include "agent/ctl/plan/reservations.h"

@@ -5,6 +5,7 @@
 #include "agent/ctl/common/dry_run.h"
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/orders/drain.h"
+#include "agent/ctl/orders/drain_copies.h"
 #include "agent/ctl/orders/drain_schedule.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/orders/host_order.h"
@@ -176,6 +177,8 @@ static int follow(const struct drain_args *a, struct progress_watch *watch,
     if (rc == 0 && a->wait.given && a->include_shut_off)
         rc = shut_off_wait(cli, json_at(preview, "shut_off"), wait_time_left(deadline), watch->to,
                            err);
+    if (rc == 0 && a->wait.given && a->include_shut_off)
+        rc = drain_copies_delete(cli, approval->signer, &hosts, err);
 
     _cleanup_json_ json_t *records = NULL;
     if (a->wait.given || cli->format == CLI_JSON)
@@ -202,6 +205,12 @@ static int start(const struct cli *cli, struct drain_args *a, const struct drain
     struct self_approval approval = self_approval_open(cli, signer, &a->sign, &a->wait);
     bool ask = approval.enabled && approval.ask;
     drain_print_preview(to, preview, ask, cli->format == CLI_WIDE);
+    if (a->include_shut_off && (a->wait.given || approval.enabled))
+        fputs("When the VMs have left, this command deletes the kept copies on the hosts.\n", to);
+    else if (a->include_shut_off)
+        fputs("note: without --wait, the hosts keep copies of the disks; after the drain, run: "
+              "skein copies --delete --host HOST\n",
+              stderr);
     command_print_warnings(json_at(preview, "warnings"));
     _cleanup_json_ json_t *printed = text_sanitize_json_copy(preview);
     if (!ask)
@@ -354,7 +363,8 @@ CLI_COMMAND(
     HELP_ENTRY("--fallback VM=WHAT", "override the fallback for one VM (repeatable)"),
     OPTION("--include-shut-off", a.include_shut_off,
            "also migrate the VMs that are shut off, for example to retire the\n"
-           "hosts; each gets its own plan, which copies its local disks. By\n"
+           "hosts; each gets its own plan, which copies its local disks. A\n"
+           "command that waits then deletes the hosts' kept copies. By\n"
            "default, these VMs stay and are listed"),
     OPTION("--dry-run", a.sign.dry_run, "show which VMs can migrate, without starting a drain"),
     OPTION_MAYBE("--wait[=SECONDS]", a.wait.given, a.wait.seconds,

@@ -25,32 +25,37 @@ static char *describe_required_approval(const json_t *body, const char *action)
     return buf_take(&b);
 }
 
+/* Both lists have the paths of files that leave their place on the host. */
+static char *describe_originals(const struct buf *deleted, const struct buf *kept, const char *host)
+{
+    if (kept->len == 0)
+        return xasprintf("deletes %s on %s", deleted->len > 0 ? deleted->data : "no file", host);
+    return xasprintf("turns %s into a private copy that %s keeps for up to 30 days%s%s", kept->data,
+                     host, deleted->len > 0 ? ", and deletes " : "", or_empty(deleted->data));
+}
+
 /* Describes the data that an action copies and deletes, or returns "". */
 static char *describe_file_transfers(const json_t *action)
 {
     const json_t *files = json_object_get(action, "files");
     int64_t mib = sum_at(files, "mib"), unchanged_mib = sum_at(files, "unchanged_mib");
-    bool keeps_copy = false;
     const char *reason = NULL;
     _cleanup_(buf_done) struct buf deleted = {0};
+    _cleanup_(buf_done) struct buf kept = {0};
     _cleanup_(buf_done) struct buf spare = {0};
     JSON_EACH (file, files) {
-        if (json_object_get(file, "unchanged_mib") != NULL && json_path_is_true(file, "deleted"))
-            keeps_copy = true;
+        struct buf *fate = json_object_get(file, "unchanged_mib") != NULL ? &kept : &deleted;
         reason = text_or(file, "full_copy_reason", reason);
         if (json_path_is_true(file, "if_missing"))
             buf_addf(&spare, "; copies %s if needed", text_or(file, "path", "?"));
         if (json_path_is_true(file, "deleted"))
-            buf_addf(&deleted, "%s%s", deleted.len > 0 ? ", " : "", text_or(file, "path", "?"));
+            buf_addf(fate, "%s%s", fate->len > 0 ? ", " : "", text_or(file, "path", "?"));
     }
     if (json_array_size(files) == 0)
         return xstrdup("");
     if (json_path_equals(action, "type", "prepare-copy"))
         return xasprintf("reads %s of disk data, and sends what %s does not have yet",
                          MIB_TEXT(mib), text_or(action, "to", "?"));
-    if (keeps_copy)
-        buf_addf(&spare, "; %s keeps a private copy for a later move",
-                 text_or(action, "from", "?"));
     if (unchanged_mib > 0)
         buf_addf(&spare, "; %s already has the other %s", text_or(action, "to", "?"),
                  MIB_TEXT(unchanged_mib));
@@ -58,10 +63,10 @@ static char *describe_file_transfers(const json_t *action)
         buf_addf(&spare, "; all is sent, because %s", reason);
     bool is_incremental = json_path_equals(action, "parameters.copy_storage", "incremental");
     const char *bound = unchanged_mib > 0 ? "about " : "";
-    return xasprintf("copies %s%s of disk data, then deletes %s on %s%s",
-                     is_incremental ? "up to " : bound, MIB_TEXT(mib - unchanged_mib),
-                     deleted.len > 0 ? deleted.data : "no file", text_or(action, "from", "?"),
-                     or_empty(spare.data));
+    _cleanup_(freep) char *fates =
+        describe_originals(&deleted, &kept, text_or(action, "from", "?"));
+    return xasprintf("copies %s%s of disk data, then %s%s", is_incremental ? "up to " : bound,
+                     MIB_TEXT(mib - unchanged_mib), fates, or_empty(spare.data));
 }
 
 static void add_progress(struct buf *b, const json_t *progress)

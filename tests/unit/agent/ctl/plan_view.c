@@ -67,7 +67,8 @@ static void test_a_plan_adds_only_what_its_preview_lacks(void **unused _unused_)
     json_object_set_new(json_array_get(json_object_get(first_action(doc), "files"), 0),
                         "unchanged_mib", json_integer(1000));
     _cleanup_(freep) char *by_difference = view(doc, false, preview);
-    assert_non_null(strstr(by_difference, "copies about 24 MiB of disk data"));
+    assert_non_null(strstr(by_difference, "copies about 24 MiB of disk data, then turns /a into a "
+                                          "private copy that hv3 keeps for up to 30 days;"));
 
     json_object_set_new(first_action(doc), "to", json_string("hv8"));
     _cleanup_(freep) char *elsewhere = view(doc, false, preview);

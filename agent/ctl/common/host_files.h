@@ -1,6 +1,6 @@
 /* host_files.h - selects and deletes the files that GET /v1/leftovers lists. */
-#ifndef SKEIN_AGENT_CTL_INSPECT_HOST_FILES_H
-#define SKEIN_AGENT_CTL_INSPECT_HOST_FILES_H
+#ifndef SKEIN_AGENT_CTL_COMMON_HOST_FILES_H
+#define SKEIN_AGENT_CTL_COMMON_HOST_FILES_H
 
 #include "agent/ctl/common/declare.h"
 
@@ -23,5 +23,9 @@ int host_files_fetch(const struct cli *cli, const char *list, const struct file_
  * previews to `doc`, and prints that with -o json. */
 int host_files_delete(const struct cli *cli, const struct sign_args *sign, json_t *files,
                       json_t *doc, struct err *err);
+
+/* The last step of host_files_delete(), for a user who has already agreed. */
+int host_files_release(const struct cli *cli, const struct signer *signer, json_t *files,
+                       struct err *err);
 
 #endif
