@@ -8,10 +8,8 @@
 /* skein host remove migrates the shut-off VMs, and then stops the agent. */
 static void down_vm_leaves_removed_host(struct sim *s)
 {
-    /* The hold keeps the VM down after the reboot. */
-    EXPECT(s, all_send(s, json_pack("{s:s, s:s, s:i}", "type", "hold", "uuid", s->uuids[0],
-                                    "seconds", 600)));
     ha_power_off(s, &s->hosts[HV4], MINUTE);
+    send_for_hosts(s, "drain", HV4); /* keeps the VM down after the reboot */
     run_for(s, 2 * MINUTE);
     EXPECT(s, has_finding(s, "SKEIN_VMS_DOWN"));
     request_offline_migration(s, 0, HV1);

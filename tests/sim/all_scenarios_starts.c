@@ -34,6 +34,17 @@ static void cordoned_host_starts_its_vm(struct sim *s)
     EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4);
 }
 
+static void held_vm_restarts(struct sim *s)
+{
+    EXPECT(s, all_send(s, json_pack("{s:s, s:s, s:i}", "type", "hold", "uuid", s->uuids[0],
+                                    "seconds", 600)));
+    ha_kill_vm(s, 0);
+    EXPECT_WITHIN(s, 30000, ha_running_on(s, 0) == HV4);
+    run_for(s, 20000);
+    ha_power_off(s, &s->hosts[HV4], MINUTE);
+    EXPECT_WITHIN(s, 2 * MINUTE, ha_running_on(s, 0) == HV4);
+}
+
 /* The cordon ends the drain, and no other host can take the VM. */
 static void cordoned_host_starts_stopped_vm(struct sim *s)
 {
@@ -237,6 +248,7 @@ const struct all_scenario all_start_scenarios[] = {
     {"vm-is-deleted-while-cluster-is-down", 4, "ha", "44",
      .play = vm_is_deleted_while_cluster_is_down},
     {"unprotected-vm-keeps-crashing", 4, "", "4", .play = unprotected_vm_keeps_crashing},
+    {"held-vm-restarts", 4, "", "4", .play = held_vm_restarts},
     {"cordoned-host-starts-its-vm", 4, "", "4", .play = cordoned_host_starts_its_vm},
     {"cordoned-host-starts-stopped-vm", 4, "", "4", .play = cordoned_host_starts_stopped_vm,
      .arrange = pin_vms},

@@ -510,8 +510,11 @@ bool plan_class_is_asked_for(const char *class)
 
 bool plan_move_overrides_holds(const struct plan_body *b, const struct plan_move *m)
 {
-    /* A hold keeps a VM on its host. The VM's own tag has consented to a shutdown by the policy. */
-    return work_of(b)->overrides_holds || (b->emergency && plan_move_is_policy_power(b, m));
+    /* A hold keeps a VM on its host, which is also where it starts again after a failure. */
+    if (work_of(b)->overrides_holds || b->resumes)
+        return true;
+    /* The VM's own tag has consented to a shutdown by the policy. */
+    return b->emergency && plan_move_is_policy_power(b, m);
 }
 
 const char *plan_move_what(const struct plan_move *m)

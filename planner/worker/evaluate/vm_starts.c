@@ -60,12 +60,19 @@ enum fit_code vm_power_check(const struct model *m, int v, bool may_wake, struct
     return FIT_OK;
 }
 
-enum fit_code vm_power_check_hold(const struct model_vm *vm, msec now, struct fit_refusal *ret)
+enum fit_code vm_power_check_backup(const struct model_vm *vm, struct fit_refusal *ret)
 {
     /* A host reports a local hold as a backup, which may be reading the disks of a shut-off VM. */
     for (int i = 0; vm->state == VM_STOPPED && i < vm->blockers.n; i++)
         if (fit_blocker_code(vm->blockers.items[i]) == FIT_BACKUP)
             return fit_refuse(ret, FIT_HOLD, "%s is being backed up", vm_label(vm));
+    return FIT_OK;
+}
+
+enum fit_code vm_power_check_hold(const struct model_vm *vm, msec now, struct fit_refusal *ret)
+{
+    if (vm_power_check_backup(vm, ret) != FIT_OK)
+        return FIT_HOLD;
     if (vm->hold_until <= now || vm->hold_after_move == TRI_YES)
         return FIT_OK;
     return fit_refuse(ret, FIT_HOLD, "%s is held until %s", vm_label(vm),

@@ -36,6 +36,8 @@ enum fit_code vm_power_check(const struct model *m, int vm, bool may_wake, struc
 
 /* Refuses a VM that a user or a backup holds. The hold after a manual migration does not count. */
 enum fit_code vm_power_check_hold(const struct model_vm *vm, msec now, struct fit_refusal *ret);
+/* Checks only for a backup or a local hold. */
+enum fit_code vm_power_check_backup(const struct model_vm *vm, struct fit_refusal *ret);
 
 void vm_power_add_refusal(struct planner_result *r, int vm, const struct fit_refusal *why);
 struct planner_action *vm_power_add_action(struct planner_result *r, struct planner_action action);

@@ -6,10 +6,15 @@
 
 #define REFUSALS_LISTED 3
 
-static enum fit_code check_vm(const struct planning *p, int v, struct fit_refusal *ret)
+/* A hold keeps a VM off that Skein has stopped, but not one that has failed. */
+static enum fit_code check_vm(const struct planning *p, int v, bool resumes,
+                              struct fit_refusal *ret)
 {
-    if (vm_power_check_hold(&p->model->vms[v], planning_get_time(p), ret) != FIT_OK)
-        return FIT_HOLD;
+    const struct model_vm *vm = &p->model->vms[v];
+    enum fit_code hold = resumes ? vm_power_check_backup(vm, ret)
+                                 : vm_power_check_hold(vm, planning_get_time(p), ret);
+    if (hold != FIT_OK)
+        return hold;
     return vm_power_check(p->model, v, p->task->power, ret);
 }
 
@@ -47,7 +52,7 @@ static int plan_starts(const struct planning *p, bool resumes, struct planner_re
             continue;
         if (!resumes && json_list_contains(p->request->interrupted, json_string_value(uuid)))
             continue;
-        if (check_vm(p, v, &why) == FIT_OK)
+        if (check_vm(p, v, resumes, &why) == FIT_OK)
             vms[starts.n_vms++] = v;
         else
             vm_power_add_refusal(result, v, &why);
