@@ -167,7 +167,7 @@ def classes(source: str) -> list[str]:
                     k.get("reserved_plans", "0")] for k in kinds]),
             "The next table shows which restrictions stop each kind.\n"
             "The hourly limit never stops a plan for a host that its policy marks as urgent.\n"
-            "A freeze with `--keep-ha` does not stop the `start` of VMs that have failed.",
+            "Neither a hold nor a freeze with `--keep-ha` stops the `start` of VMs that have failed.",
             table(["Kind", "Freeze", "`skein vm hold`", "Time window of an approval rule", "Circuit breaker",
                    "Hourly limit"],
                   [[k["name"],
