@@ -9,6 +9,7 @@
 
 #include "agent/core/api/api.h"
 #include "agent/core/arbiter/saturation.h"
+#include "agent/core/leader/leader_progress.h"
 #include "agent/core/leader/protection.h"
 #include "agent/core/model/fleet.h"
 #include "agent/core/needs/returns.h"
