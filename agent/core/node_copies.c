@@ -17,8 +17,8 @@ void node_judge_kept_copies(struct node *node, struct step *s)
     if (strcmp(node->leader, s->conf->host) != 0 || s->now.mono < node->judge_copies_mono)
         return;
     node->judge_copies_mono = s->now.mono + JUDGE_EVERY_MS;
-    const struct copy_judge judge = {node->view, state_ha(node->state), s->conf->settings,
-                                     s->now.wall};
+    const struct copy_judge judge = {node->view, state_ha(node->state), state_admin(node->state),
+                                     s->conf->settings, s->now.wall};
     FOR_EACH_VIEW_HOST (host, node->view) {
         Skein__Frame frame = SKEIN__FRAME__INIT;
         frame.kind_case = SKEIN__FRAME__KIND_UNWANTED_COPIES;

@@ -58,6 +58,7 @@ static const struct row {
     {"uncordon", .text = "Allow VMs on {hosts} again."},
     {"drain", .text = "Drain {hosts}, and place no VM there until a restore."},
     {"drain", .describe = command_effects_of_emptying},
+    {"drain", "delete_copies", .text = "Delete the kept copies on {hosts}."},
     {"drain", "fallback", .text = "Use the fallback {fallback} for VMs that cannot migrate."},
     {"maintenance", .text = "Put {hosts} into maintenance mode: place no VM there, and raise no alarm for an outage."},
     {"maintenance", .describe = command_effects_of_emptying},

@@ -6,8 +6,10 @@
 #include "agent/core/api/warnings.h"
 #include "agent/core/fleet/reports.h"
 #include "agent/core/orders/admin_vms.h"
+#include "agent/core/orders/freeze.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/progress/progress.h"
+#include "agent/core/state/desired.h"
 #include "agent/core/state/policy_level.h"
 #include "planner/core/model/power_policies.h"
 #include "planner/core/model/shipped.h"
@@ -154,6 +156,26 @@ static void check_freeze(const struct preview *p)
                  "is restarted, even after a power cut");
 }
 
+void api_warn_of_freezes(const struct api_context *c, json_t *warnings)
+{
+    Skein__Freeze *const *freezes;
+    for (size_t i = 0, n = admin_freezes(state_admin(c->state), &freezes); i < n; i++) {
+        const Skein__Freeze *f = freezes[i];
+        if (f->shutdown)
+            api_warn(warnings, WARNING_SHUT_DOWN,
+                     "no plan starts, because the cluster is shut down");
+        else if ((msec)f->until_ms > c->step->now.wall)
+            api_warn(warnings, WARNING_FROZEN,
+                     "no plan starts before %s, because %s has frozen the cluster",
+                     TIME_TEXT((msec)f->until_ms / 1000 * 1000), f->vote->person);
+    }
+}
+
+static void check_plan_request(const struct preview *p)
+{
+    api_warn_of_freezes(p->c, p->warnings);
+}
+
 static void check_maintenance(const struct preview *p)
 {
     const struct api_context *c = p->c;
@@ -177,6 +199,19 @@ static void check_restore(const struct preview *p)
 }
 
 /* ---- high availability ---- */
+
+/* The freeze of a cluster shutdown ends with the cluster's start, so it is not worth a warning. */
+static void check_restarts(const struct preview *p)
+{
+    Skein__Freeze *const *freezes;
+    for (size_t i = 0, n = admin_freezes(state_admin(p->c->state), &freezes); i < n; i++) {
+        const Skein__Freeze *f = freezes[i];
+        if (!f->shutdown && !f->keeps_ha && (msec)f->until_ms > p->now)
+            api_warn(p->warnings, WARNING_FROZEN,
+                     "no VM is restarted before %s, because %s has frozen the cluster",
+                     TIME_TEXT((msec)f->until_ms / 1000 * 1000), f->vote->person);
+    }
+}
 
 static void check_ha_disable(const struct preview *p)
 {
@@ -270,6 +305,17 @@ static void check_order(const struct preview *p)
         warn_of_replacement(p, what, policy_level_find_order(p->c->state, policy, p->now));
 }
 
+static void warn_of_starts(const struct preview *p, const char *policy)
+{
+    struct progress_names vms = {0};
+    for (struct governed_cursor at = {0}; state_next_governed_vm(p->c->state, &at);)
+        if (text_is(desired_get_policy(&at.desired), policy) && !at.desired.inherited)
+            progress_add_name(&vms, at.vm->name);
+    if (vms.n > 0)
+        api_warn(p->warnings, WARNING_STARTS_VMS,
+                 "Skein will start the VMs that %s has stopped: %s", policy, vms.text);
+}
+
 static void check_switch(const struct preview *p)
 {
     const char *policy = text_of(p->command, "policy"), *to = text_or(p->command, "to", "on");
@@ -277,6 +323,8 @@ static void check_switch(const struct preview *p)
     bool stops = strcmp(to, "off") == 0 || strcmp(to, "shadow") == 0;
     if (!stops)
         check_activation(p, policy, digest);
+    if (stops && library_is_on(state_library(p->c->state), policy))
+        warn_of_starts(p, policy);
     if (stops && (p->t->roles & BY_APPROVER) == 0 &&
         library_is_on(state_library(p->c->state), policy))
         api_warn(p->warnings, WARNING_CANNOT_UNDO,
@@ -298,6 +346,28 @@ static void check_switch(const struct preview *p)
 }
 
 /* ---- plans ---- */
+
+static void check_approval(const struct preview *p)
+{
+    const struct admin *admin = state_admin(p->c->state);
+    const struct plan *plan = state_plan(p->c->state, text_of(p->command, "plan"));
+    if (plan == NULL)
+        return;
+    /* A freeze only delays the plan, so the actions are judged for the time after it. */
+    msec start = p->now;
+    for (const Skein__Freeze *f;
+         (f = admin_find_freeze_blocking_plan(admin, plan->body, start)) != NULL;)
+        start = (msec)f->until_ms;
+    for (size_t i = 0; i < plan->body->n_moves; i++) {
+        const struct plan_item *item = &plan->items[i];
+        struct err why;
+        if (plan_action_ended(plan_item_state(item)) || plan_item_live(item))
+            continue;
+        if (admin_check_move(admin, plan->body, item->move, plan->made_at, start, &why) < 0)
+            api_warn(p->warnings, WARNING_CANCELS_ACTION,
+                     "an action of the plan will be cancelled, because %s", why.msg);
+    }
+}
 
 static void check_rejection(const struct preview *p)
 {
@@ -331,13 +401,24 @@ json_t *command_list_warnings(const struct api_context *c, const struct trust_co
         {"order", check_order},
         {"policy-switch", check_switch},
         {"policy-promote", check_switch},
+        {"approve", check_approval},
         {"reject", check_rejection},
         {"cancel", check_rejection},
         {"restore", check_restore},
         {"uncordon", check_restore},
+        {"ha-enable", check_restarts},
+        {"ha-confirm", check_restarts},
+        {"ha-restart", check_restarts},
+        {"cluster-start", check_restarts},
         {"ha-disable", check_ha_disable},
         {"migrate", preview_check_migration},
         {"rollback", preview_check_rollback},
+        {"migrate", check_plan_request},
+        {"spread", check_plan_request},
+        {"rollback", check_plan_request},
+        {"wake", check_plan_request},
+        {"standby", check_plan_request},
+        {"drill", check_plan_request},
         {"drain-schedule", preview_check_schedule},
     };
 

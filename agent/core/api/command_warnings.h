@@ -8,6 +8,9 @@
 /* Returns a new list (warnings.h) for a command that the leader has admitted. */
 json_t *command_list_warnings(const struct api_context *c, const struct trust_command *t);
 
+/* Appends the warnings that any request for a plan gets during a freeze. */
+void api_warn_of_freezes(const struct api_context *c, json_t *warnings);
+
 /* The warnings of one command, while they are collected. */
 struct preview {
     const struct api_context *c;

@@ -13,6 +13,7 @@
 #include "agent/core/base/future_snapshot.h"
 #include "agent/core/findings/defined_twice.h"
 #include "agent/core/findings/duplicate_vm.h"
+#include "agent/core/fleet/reports.h"
 #include "agent/core/model/snapshot.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/planning/needed.h"
@@ -306,6 +307,17 @@ static bool may_wake_hosts(const struct waiting *w, const struct place_job *job)
     return w->may_reserve && !is_dry_run;
 }
 
+/* The model has the VM in the state that its host last reported. */
+static void mark_unknown_state(const struct api_context *c, json_t *vm)
+{
+    const char *host = text_of(vm, "host");
+    enum host_condition condition = reports_judge_by_name(c->view, c->state, c->step, host);
+    if (condition == CONDITION_UNREACHABLE || condition == CONDITION_OFF ||
+        condition == CONDITION_HYPERVISOR_SILENT)
+        json_object_set_new(vm, "doubt",
+                            json_sprintf("its host %s %s", host, reports_describe(condition)));
+}
+
 /* Takes answer. */
 static void reserve_and_answer(struct api_placements *p, struct api_context *c,
                                const struct place_job *job, json_t *answer)
@@ -323,6 +335,8 @@ static void reserve_and_answer(struct api_placements *p, struct api_context *c,
         seconds = 0;
         json_object_set_new(answer, "plan", json_string(plan));
     }
+    if (job->kind == PLACE_MIGRATE)
+        mark_unknown_state(c, json_object_get(answer, "vm"));
     json_t *wake = json_object_get(answer, "wake");
     if (json_is_object(wake) && may_wake_hosts(w, job))
         planning_wake_hosts_for_placement(leader_get_planning(c->duty), c->step, c->view, c->state,

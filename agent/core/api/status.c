@@ -6,6 +6,7 @@
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/bmcs.h"
 #include "agent/core/api/capacity_health.h"
+#include "agent/core/api/command_warnings.h"
 #include "agent/core/api/decisions.h"
 #include "agent/core/api/ha.h"
 #include "agent/core/api/host_order_check.h"
@@ -514,6 +515,7 @@ static void put_orders(const struct api_context *c, json_t *o, json_t *health)
     if (f == NULL)
         f = admin_freeze(state_admin(c->state), c->step->now.wall);
     json_object_update_new(o, api_show_freezes(c));
+    api_warn_of_freezes(c, json_put_array(o, "request_warnings"));
     if (f != NULL && !f->shutdown) {
         const char *effect = "";
         if (ha_consent(state_ha(c->state)) != NULL)
@@ -645,10 +647,10 @@ json_t *api_status(const struct api_context *c)
 json_t *api_merge_status(const struct api_context *c, const json_t *planner, const char *why)
 {
     static const char *const theirs[] = {
-        "plans",      "waiting",     "running",        "in_flight",         "last_plan",
-        "policies",   "idle_reason", "freezes",        "managed_elsewhere", "roll",
-        "one_person", "ha",          "site_drains",    "site_links",        "site_warnings",
-        "vms",        "versions",    "cluster_version"};
+        "plans",      "waiting",     "running",         "in_flight",         "last_plan",
+        "policies",   "idle_reason", "freezes",         "managed_elsewhere", "roll",
+        "one_person", "ha",          "site_drains",     "site_links",        "site_warnings",
+        "vms",        "versions",    "cluster_version", "request_warnings"};
     json_t *own = api_status(c);
     if (planner == NULL) {
         json_object_set_new(own, "idle_reason", json_string(why));

@@ -46,9 +46,24 @@ static json_t *make_destination(const json_t *vm, const char *host, bool is_poss
                      text_at(objection, "message"), "remedy", text_at(objection, "relax"));
 }
 
+/* A start copies no disks, so it prefers the host that has them. Returns a new list. */
+static json_t *order_ranking(const json_t *vm, const json_t *placement)
+{
+    json_t *ranking = json_array();
+    JSON_EACH (row, json_at(placement, "ranking")) {
+        if (needs_disk_copy(vm) && json_path_equals(row, "host", text_of(vm, "host")))
+            json_array_insert(ranking, 0, row);
+        else
+            json_array_append(ranking, row);
+    }
+    return ranking;
+}
+
 static void add_ranked(const json_t *vm, const json_t *placement, json_t *by_host)
 {
-    JSON_EACH_AT (i, row, json_at(placement, "ranking")) {
+    _cleanup_json_ json_t *ranking =
+        is_shut_off(vm) ? order_ranking(vm, placement) : json_incref(json_at(placement, "ranking"));
+    JSON_EACH_AT (i, row, ranking) {
         json_t *to = make_destination(vm, text_of(row, "host"), true, NULL);
         json_put_integer(to, "rank", i + 1);
         json_put_text(to, "message", text_at(row, "drawback"));

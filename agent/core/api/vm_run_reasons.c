@@ -117,6 +117,20 @@ static size_t count_excess_crashes(const struct api_context *c, const char *uuid
                : 0;
 }
 
+/* Any freeze delays the start of an unprotected VM, also one that keeps high availability. */
+static void add_awaited_start(const struct api_context *c, const json_t *vm, json_t *answer)
+{
+    const Skein__Freeze *freeze = admin_freeze(state_admin(c->state), c->step->now.wall);
+    vm_reasons_add_desired_state(vm, answer);
+    if (freeze != NULL && freeze->shutdown)
+        reasons_add(answer, "frozen", "skein cluster start",
+                    "It does not start now, because the cluster is shut down.");
+    else if (freeze != NULL)
+        reasons_add(answer, "frozen", "skein unfreeze",
+                    "It does not start before %s, because %s has frozen the cluster.",
+                    TIME_TEXT((msec)freeze->until_ms / 1000 * 1000), freeze->vote->person);
+}
+
 /* The VM is not protected, and its host reports it as shut off. */
 static void add_down_on_own_host(const struct api_context *c, const struct vm_question *q,
                                  json_t *answer)
@@ -125,7 +139,7 @@ static void add_down_on_own_host(const struct api_context *c, const struct vm_qu
     const char *argument = shell_choose_vm_name_or_uuid(name, text_of(answer, "uuid"));
     size_t n_crashes = count_excess_crashes(c, text_of(answer, "uuid"));
     if (json_path_is_true(q->vm, "desired.awaits_host"))
-        vm_reasons_add_desired_state(q->vm, answer);
+        add_awaited_start(c, q->vm, answer);
     else if (n_crashes > 0)
         reasons_add(answer, "unprotected", SHELL("skein vm start %s", argument),
                     "It should run, but its crashes within an hour (%zu) exceed the "
@@ -157,7 +171,7 @@ void vm_reasons_add_outage(const struct api_context *c, const struct vm_question
         reasons_add(answer, "unprotected", NULL,
                     "High availability does not restart it, because %s.", obstacle);
     if (json_path_is_true(q->vm, "desired.awaits_host"))
-        vm_reasons_add_desired_state(q->vm, answer);
+        add_awaited_start(c, q->vm, answer);
     if (way_back != NULL)
         reasons_add(answer, text_of(way_back, "code"), text_at(way_back, "remedy"), "%s",
                     text_of(way_back, "message"));

@@ -12,6 +12,10 @@
     X(REPLACES, "replaces", NULL) \
     X(SHORTENS_HOLD, "shortens-hold", NULL) \
     X(ALREADY_FROZEN, "already-frozen", NULL) \
+    X(FROZEN, "frozen", "to end the freeze, run: skein unfreeze") \
+    X(SHUT_DOWN, "shut-down", "to start it, run: skein cluster start") \
+    X(STARTS_VMS, "starts-vms", NULL) \
+    X(CANCELS_ACTION, "cancels-action", NULL) \
     X(NO_EFFECT, "no-effect", NULL) \
     X(NO_MATCH, "no-match", "check the spelling with: skein vm list -o wide") \
     X(FOREIGN_VERSION, "foreign-version", NULL) \

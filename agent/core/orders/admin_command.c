@@ -37,7 +37,9 @@ static int read_hosts(const json_t *command, struct admin_command *c, struct err
 static int read_drain(const json_t *command, struct admin_command *c, struct err *err)
 {
     int64_t concurrency, seconds;
-    if (command_number(command, "concurrency", 1000, &concurrency, err) < 0 ||
+    bool deletes_copies; /* the leader reads it from the stored command */
+    if (command_flag(command, "delete_copies", &deletes_copies, err) < 0 ||
+        command_number(command, "concurrency", 1000, &concurrency, err) < 0 ||
         command_number(command, "deadline_seconds", ADMIN_FREEZE_MAX_S, &seconds, err) < 0 ||
         drain_fallbacks_parse(command, &c->fallbacks, err) < 0)
         return -(int)err->code;

@@ -71,8 +71,12 @@ int command_set_role_error(const char *person, const char *action, unsigned role
 }
 
 /* A type of one word is a verb. The others, such as policy-switch, mean nothing to a user. */
-static const char *action_of(const struct command_row *row)
+static const char *action_of(const struct command_row *row, const json_t *command)
 {
+    if (json_path_is_true(command, "start"))
+        return "start VMs";
+    if (text_is(row->type, "order"))
+        return "make a policy automatic";
     return strchr(row->type, '-') == NULL ? row->type : "make this change";
 }
 
@@ -84,7 +88,7 @@ int command_validate(const struct trust_command *c, enum command_family family,
     if (row == NULL || actual != family)
         return command_set_unsupported_error(command_type(c), err);
     if ((c->roles & row->roles) == 0)
-        return command_set_role_error(c->person, action_of(row), row->roles, err);
+        return command_set_role_error(c->person, action_of(row, c->command), row->roles, err);
     if (command_members(c->command, row->type, err) < 0 ||
         command_text(c->command, "reason", false, ret_reason, COMMAND_REASON_MAX, err) < 0)
         return -(int)err->code;

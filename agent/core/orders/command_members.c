@@ -234,7 +234,9 @@ MEMBERS(maintenance_members,
     FALLBACK(NULL), \
     FALLBACKS(NULL)
 
-MEMBERS(drain_members, DRAIN);
+MEMBERS(drain_members,
+    DRAIN,
+    FLAG("delete_copies", "Delete the kept copies on the hosts. The drain succeeds only when they are gone."));
 
 MEMBERS(drain_schedule_members,
     DRAIN,

@@ -11,6 +11,7 @@
 #include "agent/core/progress/arrivals.h"
 #include "agent/core/state/backoff.h"
 #include "agent/core/state/hosts.h"
+#include "agent/core/storage/unwanted_copies.h"
 #include "proto/json_read.h"
 #include "proto/refusals.h"
 
@@ -354,6 +355,33 @@ static void describe_update(const struct progress_context *c, const char *host,
     ret->remedy = "check on HOST that the script has ended, and run: skein roll resume --skip";
 }
 
+/* A host can report the copy of a disk after the end of the move that has left it there. */
+static bool has_reported_last_departure(const struct progress_context *c,
+                                        const struct view_host *host)
+{
+    msec last = 0;
+    FOR_EACH_PLAN (p, c->state)
+        if (FIND_BY_TEXT(p->body->moves, p->body->n_moves, from, host->name) != NULL)
+            last = MAX(last, p->changed_at);
+    return last == 0 || occupancy_has_report_since(host, c->s, last);
+}
+
+/* Returns false unless the drain deletes the host's kept copies, and some may remain. */
+static bool describe_kept_copies(const struct progress_context *c, const char *name,
+                                 struct progress *ret)
+{
+    const struct view_host *host = view_find(c->view, name);
+    if (host == NULL || host->capability == NULL || is_off(c, name))
+        return false;
+    if (!unwanted_copies_drain_deletes_all(admin_host(state_admin(c->state), name)))
+        return false;
+    if (host->capability->n_kept_copies == 0 && has_reported_last_departure(c, host))
+        return false;
+    progress_set(ret, PROGRESS_UNCONFIRMED, name,
+                 "%s has not confirmed yet that it has deleted its kept copies", name);
+    return true;
+}
+
 void progress_of_drain(const struct progress_context *c, const char *host, struct progress *ret)
 {
     const struct admin *admin = state_admin(c->state);
@@ -377,6 +405,8 @@ void progress_of_drain(const struct progress_context *c, const char *host, struc
     if (ret->code != PROGRESS_HOST_SILENT)
         describe_arrivals(c, host, n_listed, ret);
     if (progress_get_state(ret) != PROGRESS_STATE_SUCCEEDED)
+        return;
+    if (describe_kept_copies(c, host, ret))
         return;
     const Skein__VmDetail *silent =
         silent_moves_find_due_guest(c->view, c->state, host, c->s->now.wall);

@@ -10,7 +10,8 @@ int bulk_command_check_version(const struct state *st, const json_t *command, st
     } rows[] = {{"hold", "with", "holding several VMs at once"},
                 {"release-all", "with", "releasing several VMs at once"},
                 {"alarm-acknowledge", "with", "acknowledging several alarms at once"},
-                {"spread", "start", "starting several VMs at once"}};
+                {"spread", "start", "starting several VMs at once"},
+                {"drain", "delete_copies", "deleting the kept copies in a drain"}};
 
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++)
         if (json_path_equals(command, "type", rows[i].type) &&

@@ -1,4 +1,5 @@
-/* bulk_commands.h - the members with which one signature covers several VMs or alarms. Pure. */
+/* bulk_commands.h - the members with which one signature covers several VMs, alarms or files.
+ * Pure. */
 #ifndef SKEIN_AGENT_CORE_STATE_BULK_COMMANDS_H
 #define SKEIN_AGENT_CORE_STATE_BULK_COMMANDS_H
 

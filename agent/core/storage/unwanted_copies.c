@@ -3,6 +3,7 @@
 #include "agent/core/orders/storage.h"
 #include "agent/core/storage/verbatim.h"
 #include "proto/codec.h"
+#include "proto/json_read.h"
 
 /* The reports about a VM that has just moved can contradict each other for this long. */
 #define SETTLING_MS 20000
@@ -43,13 +44,27 @@ static const char *judge_copy(const struct copy_judge *j, const struct view_host
     return has_file_named(vm, copy->name) ? NULL : "its VM no longer has that disk";
 }
 
+bool unwanted_copies_drain_deletes_all(const Skein__HostAdmin *order)
+{
+    if (order == NULL || order->state != SKEIN__HOST_STATE__HOST_DRAINING)
+        return false;
+    const ProtobufCBinaryData *text = &order->vote->envelope;
+    _cleanup_(json_decrefp) json_t *envelope =
+        json_loadb((const char *)text->data, text->len, 0, NULL);
+    return json_path_is_true(envelope, "payload.command.delete_copies");
+}
+
 Skein__UnwantedCopies *unwanted_copies_find(const struct copy_judge *judge,
                                             const struct view_host *host)
 {
     Skein__UnwantedCopies *unwanted = NULL;
-    for (size_t i = 0; host->capability != NULL && i < host->capability->n_kept_copies; i++) {
+    if (host->capability == NULL || host->capability->n_kept_copies == 0)
+        return NULL;
+    bool is_retired = unwanted_copies_drain_deletes_all(admin_host(judge->admin, host->name));
+    for (size_t i = 0; i < host->capability->n_kept_copies; i++) {
         Skein__KeptCopy copy = *host->capability->kept_copies[i];
-        copy.reason = (char *)judge_copy(judge, host, &copy);
+        copy.reason = (char *)(is_retired ? "its host was drained with --include-shut-off"
+                                          : judge_copy(judge, host, &copy));
         if (copy.reason == NULL)
             continue;
         if (unwanted == NULL)

@@ -7,14 +7,19 @@
 
 #include "agent/core/fleet/view.h"
 #include "agent/core/ha/ha.h"
+#include "agent/core/orders/admin.h"
 #include "agent/core/orders/settings.h"
 
 struct copy_judge {
     const struct view *view;
     const struct ha *ha;
+    const struct admin *admin;
     const struct settings *settings;
     msec wall;
 };
+
+/* Returns true if the host's order, which may be NULL, is a drain with "delete_copies". */
+bool unwanted_copies_drain_deletes_all(const Skein__HostAdmin *order);
 
 /* Returns the paths that the host should delete, which the caller frees, or NULL if there are none.
  */

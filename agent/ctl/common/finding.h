@@ -8,9 +8,4 @@
  * NULL. Prints nothing if the status is not available. */
 void finding_warn(const struct cli *cli, const char *code, const char *about);
 
-/* Warns that a requested plan will wait, if this response of GET /v1/status has a freeze. */
-void finding_warn_of_freeze(const json_t *status);
-/* Warns if a freeze prevents the start of VMs. */
-void finding_warn_if_freeze_blocks_ha(const struct cli *cli);
-
 #endif

@@ -117,25 +117,11 @@ static int seal_releases(const struct signer *signer, const json_t *commands, si
     return 0;
 }
 
-int host_files_release(const struct cli *cli, const struct signer *signer, json_t *files,
-                       struct err *err)
-{
-    _cleanup_json_ json_t *commands = json_array(), *envelopes = json_array();
-    size_t max = cluster_is_upgrading(cli) ? 1 : BATCH_COMMANDS_MAX;
-    JSON_EACH (file, files)
-        json_array_append_new(commands, make_release(file));
-    if (seal_releases(signer, commands, max, envelopes, err) < 0)
-        return -(int)err->code;
-    JSON_EACH_AT (i, file, files)
-        post_release(cli, file, json_array_get(envelopes, i));
-    return 0;
-}
-
 int host_files_delete(const struct cli *cli, const struct sign_args *sign, json_t *files,
                       json_t *doc, struct err *err)
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
-    _cleanup_json_ json_t *commands = json_array(), *previews = NULL;
+    _cleanup_json_ json_t *commands = json_array(), *envelopes = json_array(), *previews = NULL;
     size_t n = json_array_size(files);
     JSON_EACH (file, files)
         json_array_append_new(commands, make_release(file));
@@ -151,5 +137,9 @@ int host_files_delete(const struct cli *cli, const struct sign_args *sign, json_
     if (!sign->yes && !confirm("Delete %zu file%s with %s permanently?", n, n == 1 ? "" : "s",
                                MIB_TEXT(sum_at(files, "size_mib"))))
         return err_set(err, ERR_CANCELLED, "nothing was deleted");
-    return host_files_release(cli, signer, files, err);
+    if (seal_releases(signer, commands, is_upgrading ? 1 : BATCH_COMMANDS_MAX, envelopes, err) < 0)
+        return -(int)err->code;
+    JSON_EACH_AT (i, file, files)
+        post_release(cli, file, json_array_get(envelopes, i));
+    return 0;
 }

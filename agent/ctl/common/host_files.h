@@ -24,8 +24,4 @@ int host_files_fetch(const struct cli *cli, const char *list, const struct file_
 int host_files_delete(const struct cli *cli, const struct sign_args *sign, json_t *files,
                       json_t *doc, struct err *err);
 
-/* The last step of host_files_delete(), for a user who has already agreed. */
-int host_files_release(const struct cli *cli, const struct signer *signer, json_t *files,
-                       struct err *err);
-
 #endif

@@ -7,7 +7,6 @@
 #include "planner/core/site_report.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
-#include "proto/canon.h"
 
 /* Lines of each list; with the fixed lines at most 24. */
 #define MOVES_LINES 5

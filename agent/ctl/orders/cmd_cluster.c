@@ -5,7 +5,6 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
-#include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/progress_watch.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -150,7 +149,7 @@ static int send_start(const struct cli *cli, const struct power_args *a, json_t 
     if (rc < 0)
         return rc;
     json_t *command = json_pack("{s:s}", "type", "cluster-start");
-    rc = sign_post(cli, signer, command, CLUSTER_ROUTE, ret, err);
+    rc = command_post_if_changed(cli, signer, command, CLUSTER_ROUTE, ret, err);
     if (rc != -ERR_CONFLICT)
         return rc;
     _cleanup_json_ json_t *cluster = NULL;
@@ -225,7 +224,6 @@ static CLI_COMMAND(
     }
     if (send_start(cli, &a, &answer, err) < 0)
         return cli_failed(err);
-    finding_warn_if_freeze_blocks_ha(cli);
     json_object_set(answer, "vms", (json_t *)vms);
     return finish_start(cli, &a, seconds * 1000, answer, err);
 }

@@ -1,11 +1,11 @@
 /* skein drain: a signed order to empty hosts, what stands in its way, and how far it is. */
+#include "agent/ctl/common/batch.h"
 #include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/dry_run.h"
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/orders/drain.h"
-#include "agent/ctl/orders/drain_copies.h"
 #include "agent/ctl/orders/drain_schedule.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/orders/host_order.h"
@@ -30,7 +30,7 @@ struct drain_args {
     json_t *schedule; /* borrowed; NULL: the drain starts now */
     struct drain_fallbacks fallbacks;
     struct site_drain_args site;
-    bool follow, list, include_shut_off;
+    bool follow, list, include_shut_off, deletes_copies;
     int n_concurrency, deadline_s;
 };
 
@@ -96,6 +96,8 @@ static json_t *command_of(const struct drain_args *a, const struct drain_hosts *
         json_object_set_new(o, "fallback", json_string(a->fallbacks.all));
     if (o != NULL && json_array_size(a->fallbacks.vms) > 0)
         json_object_set(o, "fallbacks", a->fallbacks.vms);
+    if (o != NULL && a->deletes_copies)
+        json_object_set_new(o, "delete_copies", json_true());
     return o;
 }
 
@@ -177,8 +179,9 @@ static int follow(const struct drain_args *a, struct progress_watch *watch,
     if (rc == 0 && a->wait.given && a->include_shut_off)
         rc = shut_off_wait(cli, json_at(preview, "shut_off"), wait_time_left(deadline), watch->to,
                            err);
-    if (rc == 0 && a->wait.given && a->include_shut_off)
-        rc = drain_copies_delete(cli, approval->signer, &hosts, err);
+    loop.limit = wait_time_left(deadline);
+    if (rc == 0 && a->wait.given && a->deletes_copies) /* the shut-off VMs have left copies too */
+        rc = progress_watch_wait(watch, loop, err);
 
     _cleanup_json_ json_t *records = NULL;
     if (a->wait.given || cli->format == CLI_JSON)
@@ -205,12 +208,8 @@ static int start(const struct cli *cli, struct drain_args *a, const struct drain
     struct self_approval approval = self_approval_open(cli, signer, &a->sign, &a->wait);
     bool ask = approval.enabled && approval.ask;
     drain_print_preview(to, preview, ask, cli->format == CLI_WIDE);
-    if (a->include_shut_off && (a->wait.given || approval.enabled))
-        fputs("When the VMs have left, this command deletes the kept copies on the hosts.\n", to);
-    else if (a->include_shut_off)
-        fputs("note: without --wait, the hosts keep copies of the disks; after the drain, run: "
-              "skein copies --delete --host HOST\n",
-              stderr);
+    if (a->deletes_copies)
+        fputs("The drain also deletes the kept copies on the hosts.\n", to);
     command_print_warnings(json_at(preview, "warnings"));
     _cleanup_json_ json_t *printed = text_sanitize_json_copy(preview);
     if (!ask)
@@ -250,6 +249,7 @@ static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
         (rc = drain_preview(cli, &hosts, (unsigned)a->n_concurrency, &a->fallbacks,
                             a->include_shut_off, &preview, err)) < 0)
         return rc;
+    a->deletes_copies = a->include_shut_off && !cluster_is_upgrading(cli);
     if (a->schedule != NULL && !a->sign.dry_run)
         return drain_schedule_submit(cli, &a->sign, command_of(a, &hosts), a->schedule, preview,
                                      err);
@@ -363,9 +363,9 @@ CLI_COMMAND(
     HELP_ENTRY("--fallback VM=WHAT", "override the fallback for one VM (repeatable)"),
     OPTION("--include-shut-off", a.include_shut_off,
            "also migrate the VMs that are shut off, for example to retire the\n"
-           "hosts; each gets its own plan, which copies its local disks. A\n"
-           "command that waits then deletes the hosts' kept copies. By\n"
-           "default, these VMs stay and are listed"),
+           "hosts; each gets its own plan, which copies its local disks. The\n"
+           "hosts delete their kept copies. By default, these VMs stay and\n"
+           "are listed"),
     OPTION("--dry-run", a.sign.dry_run, "show which VMs can migrate, without starting a drain"),
     OPTION_MAYBE("--wait[=SECONDS]", a.wait.given, a.wait.seconds,
                  "wait until no remaining VM can migrate; the exit status is 0 only\n"

@@ -3,7 +3,6 @@
 #include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/output.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/cmd_cluster.h"
@@ -24,13 +23,6 @@
 
 /* ---- signing ---- */
 
-static int report(const struct cli *cli, const json_t *answer, const char *done)
-{
-    cli_print_result(cli, answer, "%s\n", done);
-    finding_warn_if_freeze_blocks_ha(cli);
-    return 0;
-}
-
 /* Takes command. Returns the exit status. */
 static int submit(const struct cli *cli, const struct sign_args *sign, json_t *command,
                   const char *done)
@@ -39,7 +31,7 @@ static int submit(const struct cli *cli, const struct sign_args *sign, json_t *c
     struct err err = {0};
     if (sign_command(cli, sign, command, "/v1/ha", &answer, &err) < 0)
         return cli_failed(&err);
-    return report(cli, answer, done);
+    return cli_print_result(cli, answer, "%s\n", done);
 }
 
 /* Fetches the state of one host, which must be in the inventory. */
@@ -129,7 +121,8 @@ static CLI_COMMAND(
         return cli_failed(err);
     if (rc == 0) {
         answer = command_unchanged_response(signer, command);
-        return report(cli, answer, "High availability is enabled, and its options are unchanged.");
+        return cli_print_result(cli, answer,
+                                "High availability is enabled, and its options are unchanged.\n");
     }
     if (json_is_true(json_object_get(ha, "enabled"))) {
         _cleanup_(freep) char *previous = ha_options_text(json_at(ha, "consent"));
@@ -142,7 +135,7 @@ static CLI_COMMAND(
         a.tags[0] != NULL ? "the VMs with the selected tags" : "all VMs");
     if (sign_post(cli, signer, TAKE_PTR(command), "/v1/ha", &answer, err) < 0)
         return cli_failed(err);
-    return report(cli, answer, done);
+    return cli_print_result(cli, answer, "%s\n", done);
 }
 
 static CLI_COMMAND(
@@ -227,7 +220,7 @@ static CLI_COMMAND(
     _cleanup_(freep) char *path = force_prepare(cli, "/v1/ha", command, a.force);
     if (sign_command(cli, &a.sign, TAKE_PTR(command), path, &answer, err) < 0)
         return cli_failed(err);
-    return report(cli, answer, done);
+    return cli_print_result(cli, answer, "%s\n", done);
 }
 
 static CLI_COMMAND(

@@ -20,6 +20,9 @@ static int check_kind(const json_t *answer, struct err *err)
 {
     const char *kind = text_or(answer, "kind", ""), *name = text_or(answer, "vm.name", "");
     const char *host = text_or(answer, "vm.host", "");
+    if (text_at(answer, "vm.doubt") != NULL)
+        return err_set(err, ERR_UNAVAILABLE, "VM %s cannot start, because %s; see: skein why VM",
+                       name, text_at(answer, "vm.doubt"));
     if (strcmp(kind, "migrate") == 0)
         return err_set(err, ERR_EXISTS, "VM %s is not shut off: it is active on %s", name, host);
     if (strcmp(kind, "exists") == 0)

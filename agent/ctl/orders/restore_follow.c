@@ -1,7 +1,6 @@
 #include "agent/ctl/orders/restore_follow.h"
 
 #include "agent/ctl/plan/plan_series.h"
-#include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 

@@ -1,7 +1,6 @@
 /* site_drain.c - skein drain --site: starts, follows, pauses and reports the drain of a site. */
 #include "agent/ctl/orders/site_drain.h"
 
-#include <errno.h>
 #include <unistd.h>
 
 #include "agent/ctl/common/batch.h"

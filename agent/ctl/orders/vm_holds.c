@@ -1,7 +1,6 @@
 /* skein vm holds and skein vm release: list and end the holds and cooldowns of VMs. */
 #include "agent/ctl/orders/vm_holds.h"
 
-#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/listing.h"
 #include "agent/ctl/common/vm_find.h"

@@ -2,7 +2,6 @@
 
 #include "agent/ctl/show/text.h"
 #include "proto/base/texts.h"
-#include "proto/canon.h"
 
 #define NOTICEABLE_DOWNTIME_MS 1000 /* the planner's own limits are lower */
 

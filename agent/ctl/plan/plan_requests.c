@@ -73,7 +73,7 @@ static int post(struct self_approval *a, const json_t *steps, struct err *err)
 {
     int rc = batch_post(a->cli, a->signer, steps, err);
     JSON_EACH (step, steps)
-        if (rc < 0)
+        if (rc < 0 && !sign_is_dry_run(a->signer))
             json_put_string(json_at(step, "subject"), "error", err->msg);
     return rc;
 }

@@ -3,8 +3,8 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/fetch.h"
-#include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/wait_loop.h"
 #include "agent/ctl/plan/later_plans.h"
@@ -22,7 +22,7 @@ struct self_approval self_approval_open(const struct cli *cli, const struct sign
     _cleanup_json_ json_t *status = fetch_optional(cli, "/v1/status");
     bool terminal = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO) && cli->format != CLI_JSON;
     bool possible = json_path_is_true(status, "one_person");
-    finding_warn_of_freeze(status);
+    command_print_warnings(json_at(status, "request_warnings"));
     return (struct self_approval){.cli = cli,
                                   .signer = signer,
                                   .enabled = possible && (terminal || (sign->yes && wait->given)),

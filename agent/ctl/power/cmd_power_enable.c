@@ -1,7 +1,6 @@
 /* skein power enable: the voters, the wake tests and the policy, in one command. */
 #include <math.h>
 
-#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"

@@ -1,5 +1,4 @@
 /* skein power pause and skein power resume. */
-#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/consequences.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"

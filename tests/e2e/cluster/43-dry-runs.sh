@@ -190,6 +190,17 @@ check "a URL with an impossible port is refused" prints "from 1 to 65535" exits 
     skein config set --dry-run notices.console https://skein.example.org:99999
 check "nothing has changed" diff "$WORK/before" <(state)
 
+check "a role's refusal names the intention" is_refused_with "may start VMs" skein vm start --dry-run off $(as approver)
+check "a VM of the waiting plan is held" skein vm hold --for 2h vm3 $(as admin)
+check "the cluster is frozen" skein freeze --for 1h $(as admin)
+check "an approval warns of the hold" prints "will be cancelled, because VM vm3 is held" skein plan approve --dry-run "$PLAN" $(as admin)
+for command in "vm start off" "migrate vm1 hv3" "ha enable"; do
+    check "skein $command warns of the freeze" prints "admin has frozen the cluster" skein $command --dry-run $(as admin)
+done
+check "the status has that warning for other requests" prints '"frozen"' skein status -o json
+check "the freeze ends" skein unfreeze $(as admin)
+check "and the hold" skein vm release vm3 $(as admin)
+
 # The voters accept what the preview has accepted, also if the command depends on an earlier one.
 previewed_then_applied() { skein "$@" --dry-run $(as admin) && skein "$@" --yes $(as admin); }
 for command in "plan approve --wait=60 $PLAN" "plan rollback $PLAN" "host cordon hv4" "host uncordon hv4" "drain hv4" "restore hv4" \
@@ -197,3 +208,6 @@ for command in "plan approve --wait=60 $PLAN" "plan rollback $PLAN" "host cordon
     "roll resume" "roll cancel" "cluster shutdown --keep-hosts-on --no-wait" "cluster start --no-wait"; do
     check "skein $command is previewed, and then accepted" previewed_then_applied $command
 done
+
+check "a host fails" sim ctl power hv2 off
+check "a start does not call its VM active" wait_until 60 is_refused_with "because its host hv2" skein vm start --dry-run vm2

@@ -3,7 +3,7 @@
 #
 # needs: lab
 # duration: 40
-# covers: agent/io/libvirt/vm/gate_probe agent/ctl/orders/drain_copies
+# covers: agent/io/libvirt/vm/gate_probe agent/core/storage/unwanted_copies
 # shellcheck disable=SC2046 # `as` prints several words
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
@@ -30,6 +30,8 @@ check "so the host keeps no copy" has_no_copy hv1 db.raw
 check "the next plan gives the reason" wait_until 60 explains_full_copy
 cancel
 
+previews_preparation() { skein_on hv1 copies --prepare --dry-run --vm db --host hv1 $(as operator); }
+check "the dry run of a preparation prints no error" wait_until 20 omits "error" previews_preparation
 check "the VM leaves a host with the gate" migrates db hv1
 check "by difference" wait_until 20 has_copy hv2 db.raw
 check "a drain for retirement succeeds" skein_on hv1 drain --include-shut-off --yes --wait=60 hv2 $(as operator)

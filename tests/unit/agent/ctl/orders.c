@@ -363,24 +363,6 @@ static void test_unfinished_drain_does_not_advise_its_own_option(void **unused _
     assert_null(strstr(printed, "--include-shut-off"));
 }
 
-static void test_drain_for_retirement_leaves_no_kept_copy(void **unused _unused_)
-{
-    can_drain(RECORD("wait", "", "", ""), DRAINED("done"));
-    answer_with("GET", "/v1/leftovers", 200,
-                "{\"kept_copies\":["
-                "{\"host\":\"hv1\",\"path\":\"/a\",\"uuid\":\"" UUID_WEB "\",\"since_ms\":1},"
-                "{\"host\":\"hv2\",\"path\":\"/b\",\"uuid\":\"" UUID_BIG "\",\"since_ms\":1}]}");
-    answer_with("POST", "/v1/leftovers/release?host=hv1", 409,
-                "{\"error\":{\"code\":\"CONFLICT\",\"message\":\"it is busy\"}}");
-    assert_int_equal(skein("drain --key @olga.key --include-shut-off --wait hv1"), 1);
-    assert_null(strstr(printed, "is drained"));
-    assert_non_null(strstr(complained, "try: skein copies --delete --host hv1"));
-
-    answer_with("POST", "/v1/leftovers/release?host=hv1", 200, "{\"deleted\":true}");
-    assert_int_equal(skein("drain --key @olga.key --include-shut-off --wait hv1"), 0);
-    assert_says("hv1: deleted /a\nhv1 is drained\n");
-}
-
 static void test_start_from_a_failed_host_names_the_restart(void **unused _unused_)
 {
     can_status();
@@ -695,7 +677,6 @@ int main(int argc, char **argv)
         TEST(test_drain_says_what_becomes_of_single_vms),
         TEST(test_drain_ends),
         TEST(test_unfinished_drain_does_not_advise_its_own_option),
-        TEST(test_drain_for_retirement_leaves_no_kept_copy),
         TEST(test_start_from_a_failed_host_names_the_restart),
         TEST(test_drain_knows_what_moves_already),
         TEST(test_drain_follow_and_list_sign_nothing),

@@ -76,6 +76,21 @@ static void the_limit_on_crash_restarts_is_named(void **state _unused_)
     world_free(w);
 }
 
+static void a_freeze_that_delays_the_restart_is_named(void **state _unused_)
+{
+    struct world *w = world_new("hv1");
+    _cleanup_(freep) char *freeze =
+        xasprintf("{\"person\":\"ada\",\"roles\":%u,\"nonce\":\"" NONCE "\","
+                  "\"command\":{\"type\":\"freeze\",\"seconds\":600}}",
+                  TRUST_ADMIN);
+    call(w, "POST", "/v1/freezes", NULL, freeze);
+    commit_proposal(w);
+    crash(w, 1);
+    _cleanup_json_ json_t *answer = explain(w, "hv1");
+    assert_non_null(strstr(get_reason(answer, "frozen"), "ada has frozen the cluster"));
+    world_free(w);
+}
+
 /* Skein cannot start such a VM, so it must not suggest that. */
 static void a_dead_host_has_a_way_back_for_each_vm(void **state _unused_)
 {
@@ -120,6 +135,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_limit_on_crash_restarts_is_named),
+        cmocka_unit_test(a_freeze_that_delays_the_restart_is_named),
         cmocka_unit_test(a_dead_host_has_a_way_back_for_each_vm),
         cmocka_unit_test(the_list_has_the_end_of_a_local_hold),
     };

@@ -96,7 +96,7 @@ static void test_does_not_cover(void **state)
         {"{\"classes\":[\"drain\"]}", "does not cover plans of class", TRUST_ADMIN, NOW},
         {"{\"hosts\":[\"hv1\"]}", "does not cover host hv2", TRUST_ADMIN, NOW},
         {"{\"max_actions\":1}", "at most 1 actions, but this plan has 2", TRUST_ADMIN, NOW},
-        {"{}", "no role that may order", TRUST_APPROVER | TRUST_OPERATOR, NOW},
+        {"{}", "no role that may make a policy automatic", TRUST_APPROVER | TRUST_OPERATOR, NOW},
         {"{}", "expired", TRUST_ADMIN, NOW + 61 * MINUTE},
         {"{\"only_on\":\"sundays\"}", "or is unknown to this version", TRUST_ADMIN, NOW},
         {"{\"moves_per_hour\":0}", "moves_per_hour", TRUST_ADMIN, NOW},
