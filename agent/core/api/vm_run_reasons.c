@@ -3,6 +3,7 @@
 #include "agent/core/api/ha.h"
 #include "agent/core/api/reasons.h"
 #include "agent/core/ha/failures.h"
+#include "agent/core/orders/freeze.h"
 #include "proto/base/remedy.h"
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
@@ -117,10 +118,10 @@ static size_t count_excess_crashes(const struct api_context *c, const char *uuid
                : 0;
 }
 
-/* Any freeze delays the start of an unprotected VM, also one that keeps high availability. */
 static void add_awaited_start(const struct api_context *c, const json_t *vm, json_t *answer)
 {
-    const Skein__Freeze *freeze = admin_freeze(state_admin(c->state), c->step->now.wall);
+    const Skein__Freeze *freeze =
+        admin_find_freeze_blocking_ha(state_admin(c->state), c->step->now.wall);
     vm_reasons_add_desired_state(vm, answer);
     if (freeze != NULL && freeze->shutdown)
         reasons_add(answer, "frozen", "skein cluster start",
