@@ -4,6 +4,8 @@
 #include <strings.h>
 #include <time.h>
 
+#include "proto/base/util.h"
+
 struct month month_of(msec at)
 {
     struct month m = {0};
