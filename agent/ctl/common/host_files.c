@@ -132,7 +132,9 @@ int host_files_delete(const struct cli *cli, const struct sign_args *sign, json_
     bool is_upgrading = cluster_is_upgrading(cli);
     if (sign_open(cli, sign, &signer, err) < 0)
         return -(int)err->code;
-    if (!is_upgrading && command_list_previews(cli, signer, commands, NULL, &previews, err) < 0)
+    int rc = is_upgrading ? 0 : command_list_previews(cli, signer, commands, NULL, &previews, err);
+    /* Each host checks its own files, and needs no leader to delete them. */
+    if (rc < 0 && rc != -ERR_NOT_LEADER)
         return err_wrap(err, "nothing was deleted");
     if (!sign->yes && !confirm("Delete %zu file%s with %s permanently?", n, n == 1 ? "" : "s",
                                MIB_TEXT(sum_at(files, "size_mib"))))

@@ -518,6 +518,11 @@ static void test_copies_are_deleted_with_one_signature(void **unused _unused_)
     _cleanup_json_ json_t *last = posted_command("olga"), *envelope = json_loads(posted, 0, NULL);
     assert_string_equal(text_at(last, "path"), "/b");
     assert_int_equal(number_at(envelope, "batch.count"), 2);
+
+    answer_with("POST", "/v1/commands/check", 503,
+                "{\"error\":{\"code\":\"NOT_LEADER\",\"message\":\"no leader is known\"}}");
+    assert_int_equal(skein("copies --delete --yes --key @olga.key"), 0);
+    assert_says("hv1: deleted /a\nhv1: deleted /b\n");
 }
 
 static void test_durations(void **unused _unused_)
