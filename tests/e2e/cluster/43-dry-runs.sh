@@ -209,5 +209,6 @@ for command in "plan approve --wait=60 $PLAN" "plan rollback $PLAN" "host cordon
     check "skein $command is previewed, and then accepted" previewed_then_applied $command
 done
 
+check "the VM runs again" wait_until 60 eval 'skein vm list -o json | jq -e "any(.vms[]; .name == \"vm2\" and .state == \"running\")"'
 check "a host fails" sim ctl power hv2 off
 check "a start does not call its VM active" wait_until 60 is_refused_with "because its host hv2" skein vm start --dry-run vm2
