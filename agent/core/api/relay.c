@@ -27,8 +27,7 @@ static bool planner_reachable(const struct api_context *c, struct err *err)
     return false;
 }
 
-/* Nobody was asked, or one who was not the planner: nothing was done, so that asking the next one
- * is safe. Takes what call holds. */
+/* The call has not reached a leader, so it can safely be repeated. Takes what call holds. */
 static void ask_again(struct api *api, struct api_context *c, struct call *call)
 {
     call->stage = CALL_RESEND;

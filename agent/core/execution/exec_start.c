@@ -38,7 +38,7 @@ static void answer_pending(const struct exec *e, struct step *s, const char *fro
     action_answer(s, from, id, &report);
 }
 
-/* The planner hands on what people signed; a cancel among it counts whoever brings it. */
+/* The leader forwards the users' signed commands. A cancellation counts from any sender. */
 static void look_for_cancel(struct exec *e, struct step *s, const struct action *a,
                             const Skein__StartAction *start)
 {

@@ -23,8 +23,6 @@ static const char **sorted_voters(const struct config *config)
     return voters;
 }
 
-/* That it can be woken is a matter of its configuration: of a driver, and of a card where packets
- * are to wake it. */
 /* The variable lets a test machine accept the risk for every agent.conf that is written on it. */
 static void set_fixed_defects(Skein__HostCapability *c, const struct config *config)
 {
@@ -37,6 +35,8 @@ static void set_fixed_defects(Skein__HostCapability *c, const struct config *con
         ARRAY_PUSH(c->fixed_defects, c->n_fixed_defects, xstrdup(emulation));
 }
 
+/* That it can be woken is a matter of its configuration: of a driver, and of a card where packets
+ * are to wake it. */
 static void set_power(Skein__HostCapability *c, const struct config *config)
 {
     bool command = strcmp(config->power_driver, "command") == 0;

@@ -459,7 +459,7 @@ static void a_voter_is_silent_only_after_repeated_questions(void **state _unused
         enum err_code code;
     } looks[] = {{0, ERR_STALE},          {1000, ERR_STALE},       {1000, ERR_UNAVAILABLE},
                  {1000, ERR_UNAVAILABLE}, {1000, ERR_UNAVAILABLE}, /* a new round */
-                 {5000, ERR_STALE}};                               /* nobody has asked meanwhile */
+                 {5000, ERR_STALE}};                               /* no question in that time */
 
     struct cluster_facts f = make_facts("command");
     struct node_conf three = conf;
