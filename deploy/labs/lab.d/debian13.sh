@@ -44,12 +44,25 @@ backports_root() {
     echo "$root"
 }
 
+# lend_libraries ROOT: libvirtd runs the start gate, which is built against the libraries of the machine.
+# This copies those whose version Debian 13 lacks.
+lend_libraries() {
+    local program library
+    for program in "$(build_folder)"/bin/skein-{agent,hostd}; do
+        [ -x "$program" ] || continue
+        for library in $(ldd "$program" | awk '$2 == "=>" && $3 ~ /^\/(usr\/)?lib\// { print $3 }'); do
+            [ -e "$1/usr${library#/usr}" ] || cp -L "$library" "$1/usr${library#/usr}"
+        done
+    done
+}
+
 # debian13_host debian13|backports HOST: writes the script that stands in for libvirtd and virsh.
 # It replaces /usr and runs the real program.
 debian13_host() {
     local root script=$STATE/hosts/$2/debian13
     [ -d "$STATE/hosts/$2" ] || usage "--$1: the lab has no host '$2'"
     root=$("$1_root")
+    (flock 8 && lend_libraries "$root") 8>"$root.lock"
     [ "$1" != backports ] || touch "$STATE/hosts/$2/backports"
     cat >"$script" <<END
 #!/bin/sh
