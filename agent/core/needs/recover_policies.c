@@ -5,6 +5,7 @@
 #include "agent/core/needs/recover_priv.h"
 #include "agent/core/planning/policy_hooks.h"
 #include "agent/core/state/cluster.h"
+#include "proto/json_write.h"
 
 #define PAIRS_MAX 5000 /* the VMs with the highest priority come first */
 #define TAG_RULES_MAX 2000
@@ -69,15 +70,17 @@ static bool is_candidate(const struct view_host *h)
            h->summary->state == SKEIN__HOST_STATE__HOST_UP;
 }
 
-/* Each pair is freed at once, because thousands of live JSON values cause many page faults. */
+/* The text is written directly, because thousands of JSON values would delay the main loop. */
 static void append_pair(struct buf *list, const char *uuid, const char *host)
 {
-    _cleanup_json_ json_t *pair =
-        json_pack("{s:s, s:s, s:o, s:b}", "vm", uuid, "to", host, "action",
-                  json_sprintf("%s %s", uuid, host), "alone", true);
-    _cleanup_(freep) char *text = json_dumps(pair, JSON_COMPACT);
-    if (text != NULL)
-        buf_addf(list, ",%s", text);
+    _cleanup_(freep) char *action = xasprintf("%s %s", uuid, host);
+    buf_adds(list, ",{\"alone\":true,\"vm\":");
+    json_quote(uuid, strlen(uuid), list);
+    buf_adds(list, ",\"to\":");
+    json_quote(host, strlen(host), list);
+    buf_adds(list, ",\"action\":");
+    json_quote(action, strlen(action), list);
+    buf_adds(list, "}");
 }
 
 /* Returns the (VM, host) pairs for the policies to judge (planner/worker/evaluate/handlers.h).
