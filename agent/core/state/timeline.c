@@ -12,12 +12,15 @@
 #include "proto/removal.h"
 
 #define TEXT_MAX 240 /* bytes of each text of a record; within CODEC_NAME_MAX */
+#define SLOTS ((size_t)2 * TIMELINE_MAX)
 #define MANUAL "manual"
 #define DELETE_COPY "delete-copy"
 
 struct timeline {
-    Skein__TimelineRecord **records; /* owned */
-    size_t n, cap;
+    /* The records slide through the slots, so that dropping the oldest one moves no other. */
+    Skein__TimelineRecord **slots;   /* owned; SLOTS of them, or NULL */
+    Skein__TimelineRecord **records; /* each is owned */
+    size_t n;
     size_t dropped;    /* a record's serial number is its index plus this */
     json_t *manual;    /* by UUID, the serial numbers for timeline_manual_move() */
     json_t *deletions; /* by host, the times for timeline_get_last_deletion() */
@@ -35,7 +38,9 @@ void timeline_free(struct timeline *t)
 {
     if (t == NULL)
         return;
-    codec_free_message_list(t->records, t->n);
+    for (size_t i = 0; i < t->n; i++)
+        skein__timeline_record__free_unpacked(t->records[i], NULL);
+    free(t->slots);
     json_decref(t->manual);
     json_decref(t->deletions);
     free(t);
@@ -70,8 +75,19 @@ static void drop_oldest(struct timeline *t)
     Skein__TimelineRecord *oldest = t->records[0];
     if (timeline_manual_move(t, oldest->uuid) == oldest)
         json_object_del(t->manual, oldest->uuid);
-    messages_remove(t->records, &t->n, 0);
+    skein__timeline_record__free_unpacked(oldest, NULL);
+    t->records++;
+    t->n--;
     t->dropped++;
+}
+
+static void append(struct timeline *t, Skein__TimelineRecord *r)
+{
+    if (t->slots == NULL)
+        t->records = t->slots = xrealloc(NULL, SLOTS, sizeof(Skein__TimelineRecord *));
+    if (t->records + t->n == t->slots + SLOTS)
+        t->records = memmove(t->slots, t->records, t->n * sizeof(Skein__TimelineRecord *));
+    t->records[t->n++] = r;
 }
 
 /* Takes r. */
@@ -88,7 +104,7 @@ static void add(struct timeline *t, Skein__TimelineRecord *r)
         json_object_del(t->manual, r->uuid);
     if (r->host != NULL && text_is(r->event, DELETE_COPY))
         json_object_set_new(t->deletions, r->host, json_integer(sat_signed(r->at_ms)));
-    ARRAY_APPEND(t->records, t->n, t->cap, r);
+    append(t, r);
 }
 
 /* A copy that the codec accepts; NULL for an empty text. */

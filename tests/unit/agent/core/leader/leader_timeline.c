@@ -180,6 +180,11 @@ static void the_oldest_records_are_dropped(void **state)
     timeline_note_command(t, freeze, NOW);
     assert_int_equal(timeline_records(t, &records), TIMELINE_MAX);
     assert_null(timeline_manual_move(t, UUID));
+    for (int i = 0; i < 2 * TIMELINE_MAX; i++)
+        timeline_note_command(t, freeze, NOW + i);
+    assert_int_equal(timeline_records(t, &records), TIMELINE_MAX);
+    for (int i = 0; i < TIMELINE_MAX; i++)
+        assert_int_equal(records[i]->at_ms, NOW + TIMELINE_MAX + i);
     timeline_free(t);
 }
 
