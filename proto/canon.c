@@ -206,6 +206,21 @@ int canon_dump_sets(const json_t *doc, const char *const *sets, char **ret, size
     return 0;
 }
 
+bool canon_is_same_after_parsing(const json_t *doc)
+{
+    const char *previous = NULL;
+    JSON_EACH_MEMBER (key, value, doc) {
+        if ((previous != NULL && key_is_after(previous, key)) ||
+            !canon_is_same_after_parsing(value))
+            return false;
+        previous = key;
+    }
+    JSON_EACH (item, doc)
+        if (!canon_is_same_after_parsing(item))
+            return false;
+    return !json_is_real(doc);
+}
+
 int canon_digest(const char *domain, const json_t *doc, char ret[HASH_HEX_SIZE], struct err *err)
 {
     _cleanup_(freep) char *text = NULL;

@@ -36,6 +36,10 @@ int canon_append(const json_t *doc, struct buf *out, struct err *err);
 int canon_dump_sets(const json_t *doc, const char *const *sets, char **ret, size_t *ret_len,
                     struct err *err);
 
+/* Returns true if the keys are sorted and all numbers are integers, so that parsing the canonical
+ * bytes would give the same document. */
+bool canon_is_same_after_parsing(const json_t *doc);
+
 /* SHA-256 of DOMAIN, NUL, canonical bytes, in hex. */
 int canon_digest(const char *domain, const json_t *doc, char ret[HASH_HEX_SIZE], struct err *err);
 

@@ -153,20 +153,24 @@ static int check_times(const struct envelope *e, bool until_revoked, msec now, s
 
 /* Numbers are signed with three decimals: what is acted on is what was signed, so the payload is
  * read from its canonical form. */
-static int canonical_copy(const json_t *payload, json_t **ret, char ret_digest[HASH_HEX_SIZE],
+static int canonical_copy(json_t *payload, json_t **ret, char ret_digest[HASH_HEX_SIZE],
                           struct err *err)
 {
     _cleanup_(freep) char *text = NULL;
     size_t len;
     int rc = canon_dump(payload, &text, &len, err);
-    if (rc < 0 || (rc = canon_parse(text, len, "envelope", ret, err)) < 0)
+    if (rc < 0)
+        return rc;
+    if (canon_is_same_after_parsing(payload))
+        *ret = json_incref(payload);
+    else if ((rc = canon_parse(text, len, "envelope", ret, err)) < 0)
         return rc;
     hash_domain_hex(ENVELOPE_SCHEMA, text, len, ret_digest);
     return 0;
 }
 
-static int parse_payload(const json_t *raw, const struct cluster *cluster, msec now,
-                         struct envelope *e, struct err *err)
+static int parse_payload(json_t *raw, const struct cluster *cluster, msec now, struct envelope *e,
+                         struct err *err)
 {
     _cleanup_json_ json_t *payload = NULL;
     const char *uuid, *nonce, *issued_at, *expires_at;

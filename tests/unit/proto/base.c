@@ -34,6 +34,10 @@ static void check_canonical(const char *text, const char *want)
     assert_string_equal(got, want);
     _cleanup_(freep) char *again = canonical(got);
     assert_string_equal(again, want);
+    _cleanup_json_ json_t *doc = json_loads(text, 0, NULL), *parsed = json_loads(got, 0, NULL);
+    _cleanup_(freep) char *as_given = json_dumps(doc, 0), *as_parsed = json_dumps(parsed, 0);
+    if (canon_is_same_after_parsing(doc))
+        assert_string_equal(as_given, as_parsed);
 }
 
 static void canon_is_one_form(void **state)
@@ -45,6 +49,8 @@ static void canon_is_one_form(void **state)
                     "{\"x\":1.2,\"y\":1000,\"z\":0}");
     check_canonical("{\"s\": \"a\\u0001\\\"\\\\\\u00e9/\"}",
                     "{\"s\":\"a\\u0001\\\"\\\\\xc3\xa9/\"}");
+    check_canonical("{\"a\": [{\"c\": 1, \"b\": 2}]}", "{\"a\":[{\"b\":2,\"c\":1}]}");
+    check_canonical("{\"a\": [1, {\"b\": \"c\"}]}", "{\"a\":[1,{\"b\":\"c\"}]}");
     check_canonical("[0.001, 10.25, 123456789.125]", "[0.001,10.25,123456789.125]");
     check_canonical("[0, -1, 9223372036854775807, -9223372036854775808, -0.25]",
                     "[0,-1,9223372036854775807,-9223372036854775808,-0.25]");
