@@ -275,21 +275,33 @@ static void tick(struct node *node, struct step *s)
     effect_refusals_due(s, &node->refusals);
 }
 
-static void applied(struct node *node, struct step *s, const struct event *event);
+static void tell_applied(struct node *node, struct step *s)
+{
+    leader_applied(node->duty, s, node->state, state_last(node->state));
+    fence_applied(node->fence, node_fence_context(node, s), state_last(node->state));
+    reporter_revision(node->reporter, ha_revision(state_ha(node->state), s->conf->host));
+    node->changed = true;
+}
+
+static void trace_refusal(struct step *s, const struct event *event, const struct err *err)
+{
+    effect_trace(s, "entry %llu refused: %s", (unsigned long long)event->index, err->msg);
+}
 
 /* The state has accepted the batch, so it also accepts each of its commands. */
 static void apply_batch(struct node *node, struct step *s, const struct event *event)
 {
-    _cleanup_(batch_done) struct batch batch = {0};
+    _cleanup_(batch_freep) struct batch *batch = state_take_batch(node->state);
     Skein__EnvelopePut put = *event->entry->envelope;
     Skein__Entry entry = *event->entry;
-    struct event part = *event;
-    REQUIRE(batch_read(put.envelope.data, put.envelope.len, &batch, &(struct err){0}) == 0);
     entry.envelope = &put;
-    part.entry = &entry;
-    for (size_t i = 0; i < batch.n; i++) {
-        batch_put_part(&batch, i, &put);
-        applied(node, s, &part);
+    for (size_t i = 0; i < batch->n; i++) {
+        struct err err = {0};
+        batch_put_part(batch, i, &put);
+        if (state_apply_part(node->state, &entry, &batch->commands[i], event->index, event->term,
+                             &err) < 0)
+            trace_refusal(s, event, &err);
+        tell_applied(node, s);
     }
 }
 
@@ -297,15 +309,12 @@ static void applied(struct node *node, struct step *s, const struct event *event
 {
     struct err err = {0};
     if (state_apply(node->state, event->entry, event->index, event->term, &err) < 0) {
-        effect_trace(s, "entry %llu refused: %s", (unsigned long long)event->index, err.msg);
+        trace_refusal(s, event, &err);
     } else if (batch_is_entry(event->entry)) {
         apply_batch(node, s, event);
         return;
     }
-    leader_applied(node->duty, s, node->state, state_last(node->state));
-    fence_applied(node->fence, node_fence_context(node, s), state_last(node->state));
-    reporter_revision(node->reporter, ha_revision(state_ha(node->state), s->conf->host));
-    node->changed = true;
+    tell_applied(node, s);
 }
 
 /* Committed is not yet accepted: what the state refused when it was applied is the answer. */

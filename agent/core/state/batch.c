@@ -105,9 +105,19 @@ void batch_done(struct batch *batch)
     for (size_t i = 0; i < batch->n; i++) {
         free(batch->envelopes[i].data);
         json_decref(batch->sources[i]);
+        if (batch->commands != NULL)
+            trust_command_done(&batch->commands[i]);
     }
+    free(TAKE_PTR(batch->commands));
     json_decref(TAKE_PTR(batch->keys));
     batch->n = 0;
+}
+
+void batch_free(struct batch *batch)
+{
+    if (batch != NULL)
+        batch_done(batch);
+    free(batch);
 }
 
 void batch_put_part(const struct batch *batch, size_t index, Skein__EnvelopePut *put)
@@ -124,14 +134,16 @@ int batch_check_version(const struct state *st, struct err *err)
     return state_require_cluster_version(st, CLUSTER_VERSION_0_8, "a batch of commands", err);
 }
 
-static int apply_all(struct state *trial, const struct state_change *entry,
-                     const struct batch *batch, struct err *err)
+static int apply_all(struct state *trial, const struct state_change *entry, struct batch *batch,
+                     struct err *err)
 {
+    batch->commands = xcalloc(batch->n, sizeof *batch->commands);
     for (size_t i = 0; i < batch->n; i++) {
         Skein__EnvelopePut put = SKEIN__ENVELOPE_PUT__INIT;
         batch_put_part(batch, i, &put);
         trial->last = *entry;
-        if (state_apply_envelope(trial, &put, err) < 0)
+        if (state_open_envelope(trial, &put, &batch->commands[i], err) < 0 ||
+            state_apply_opened(trial, &batch->commands[i], &put, err) < 0)
             return err_wrap(err, "nothing was changed, because command %zu of %zu was refused",
                             i + 1, batch->n);
     }
@@ -140,19 +152,26 @@ static int apply_all(struct state *trial, const struct state_change *entry,
 
 int batch_try(struct state *st, const ProtobufCBinaryData *list, struct err *err)
 {
-    _cleanup_(batch_done) struct batch batch = {0};
+    _cleanup_(batch_freep) struct batch *batch = xcalloc(1, sizeof *batch);
     _cleanup_(trial_freep) struct state *trial = NULL;
     st->last.command = true;
-    if (batch_check_version(st, err) < 0 || batch_read(list->data, list->len, &batch, err) < 0)
+    if (batch_check_version(st, err) < 0 || batch_read(list->data, list->len, batch, err) < 0)
         return -(int)err->code;
-    const struct trial_needs needs = {.plans = batch.plans,
-                                      .n_plans = batch.n,
+    const struct trial_needs needs = {.plans = batch->plans,
+                                      .n_plans = batch->n,
                                       .settings = true,
-                                      .only_keys = batch.has_only_settings ? batch.keys : NULL,
-                                      .inventory = batch.changes_ha};
+                                      .only_keys = batch->has_only_settings ? batch->keys : NULL,
+                                      .inventory = batch->changes_ha};
     if (trial_new(st, &needs, &trial, err) < 0)
         return -(int)err->code;
-    int rc = apply_all(trial, &st->last, &batch, err);
+    int rc = apply_all(trial, &st->last, batch, err);
     set_text(st->last.who, sizeof st->last.who, trial->last.who);
+    batch_free(st->accepted);
+    st->accepted = rc == 0 ? TAKE_PTR(batch) : NULL;
     return rc;
+}
+
+struct batch *state_take_batch(struct state *st)
+{
+    return TAKE_PTR(st->accepted);
 }

@@ -41,6 +41,7 @@ void state_free(struct state *st)
     codec_free_message_list(st->reservations, st->n_reservations);
     codec_free_message_list(st->stopped_vms, st->n_stopped_vms);
     json_decref(st->signer_checks);
+    batch_free(st->accepted);
     state_drop_roots(st);
     skein__fence_state__free_unpacked(st->fence, NULL);
     skein__roll__free_unpacked(st->roll, NULL);
@@ -356,6 +357,12 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
 int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uint64_t term,
                 struct err *err)
 {
+    return state_apply_part(st, entry, NULL, index, term, err);
+}
+
+int state_apply_part(struct state *st, const Skein__Entry *entry, const struct trust_command *part,
+                     uint64_t index, uint64_t term, struct err *err)
+{
     bool had_large_tables = st->has_large_tables;
     int rc;
     /* A new voter replays the log, and must apply each entry by the version at that place. */
@@ -373,7 +380,8 @@ int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uin
         st->last.at = (msec)entry->at_ms;
         old_rules_select(st, entry);
         state_expire_backup_upload(st);
-        rc = apply(st, entry, err);
+        rc = part != NULL ? state_apply_opened(st, part, entry->envelope, err)
+                          : apply(st, entry, err);
     }
     if (rc < 0) {
         st->has_large_tables = had_large_tables;

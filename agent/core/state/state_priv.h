@@ -53,6 +53,7 @@ struct state {
     size_t n_stopped_vms, cap_stopped_vms;
     bool records_stopped_vms; /* all voters do; see records_0_7.h */
     bool is_trial;            /* a copy for batch_try(), whose history is discarded */
+    struct batch *accepted;   /* owned until state_take_batch(), or NULL */
     Skein__Roll *roll;        /* owned; NULL: there never was one */
     struct roll_terms roll_terms;
     struct Skein__FenceState *fence; /* owned; NULL: empty */
@@ -96,6 +97,11 @@ void state_set(struct state *st, struct plan *p, Skein__PlanState to, const char
 /* ---- state/votes.c ---- */
 
 int state_apply_envelope(struct state *st, const Skein__EnvelopePut *put, struct err *err);
+/* Its two halves: the first verifies the signature, and the second applies the command. */
+int state_open_envelope(struct state *st, const Skein__EnvelopePut *put, struct trust_command *ret,
+                        struct err *err);
+int state_apply_opened(struct state *st, const struct trust_command *c,
+                       const Skein__EnvelopePut *put, struct err *err);
 int state_apply_token_use(struct state *st, const Skein__TokenUse *use, struct err *err);
 int state_apply_close(struct state *st, const Skein__RequestClose *close, struct err *err);
 /* state_gate without a verdict. */

@@ -691,27 +691,41 @@ int state_apply_command(struct state *st, const struct trust_command *c,
     return apply_functions[family](st, c, put, err);
 }
 
-int state_apply_envelope(struct state *st, const Skein__EnvelopePut *put, struct err *err)
+int state_open_envelope(struct state *st, const Skein__EnvelopePut *put, struct trust_command *ret,
+                        struct err *err)
 {
     const struct trust *trust;
-    _cleanup_(trust_command_done) struct trust_command c = {0};
     st->last.command = true;
     if (!put->has_envelope)
         return err_set(err, ERR_INVALID, "the command has no signed envelope");
-    if (state_trust(st, &trust, err) < 0 ||
-        command_open(trust, st->conf->cluster_uuid, put->envelope.data, put->envelope.len,
-                     st->last.at, &c, err) < 0)
+    if (state_trust(st, &trust, err) < 0)
         return -(int)err->code;
-    set_text(st->last.who, sizeof st->last.who, c.person);
+    return command_open(trust, st->conf->cluster_uuid, put->envelope.data, put->envelope.len,
+                        st->last.at, ret, err);
+}
+
+int state_apply_opened(struct state *st, const struct trust_command *c,
+                       const Skein__EnvelopePut *put, struct err *err)
+{
+    st->last.command = true;
+    set_text(st->last.who, sizeof st->last.who, c->person);
     replay_list_expire(st);
-    _cleanup_json_ json_t *before = st->is_trial ? NULL : changes_read_values(st, &c);
-    int rc = state_apply_command(st, &c, put, err);
+    _cleanup_json_ json_t *before = st->is_trial ? NULL : changes_read_values(st, c);
+    int rc = state_apply_command(st, c, put, err);
     if (rc != 0)
         return rc;
-    replay_list_add(st, &c);
+    replay_list_add(st, c);
     if (!st->is_trial)
-        timeline_add_command(st, &c, before);
+        timeline_add_command(st, c, before);
     return 0;
+}
+
+int state_apply_envelope(struct state *st, const Skein__EnvelopePut *put, struct err *err)
+{
+    _cleanup_(trust_command_done) struct trust_command c = {0};
+    if (state_open_envelope(st, put, &c, err) < 0)
+        return -(int)err->code;
+    return state_apply_opened(st, &c, put, err);
 }
 
 int state_apply_close(struct state *st, const Skein__RequestClose *close, struct err *err)
