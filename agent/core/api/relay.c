@@ -6,9 +6,10 @@
 #include "agent/core/api/upgrade_status.h"
 #include "proto/codec.h"
 
-#define RESEND_MS 200         /* to the new planner, when the one asked said it is none */
-#define STATUS_WAIT_MS 2000   /* for the planner's part of a status; then without */
-#define STATUS_MAX (4u << 20) /* bytes of that part: it is read here */
+#define RESEND_MS 200          /* to the new planner, when the one asked said it is none */
+#define STATUS_WAIT_MS 2000    /* for the planner's part of a status; then without */
+#define STATUS_MAX (4u << 20)  /* bytes of that part: it is read here */
+#define PARSED_MAX (64u << 10) /* bytes of any other successful answer that is checked here */
 
 /* ---- handing on to the planner ---- */
 
@@ -128,17 +129,27 @@ void api_answer_merged(struct api_context *c, const struct call *call, const jso
         api_answer(c, &call->caller, 200, api_merge_status(c, planner, why));
 }
 
-/* large: the text of an answer that came in parts. It is not read here, which would take the loop
- * long and ten times its size: it is the planner's word either way, and the caller reads it. */
+/* A large answer is not parsed here, which would delay the loop and take ten times its size. It is
+ * the leader's word either way, and the caller parses it. `large` has an answer in parts. */
+static bool pass_on_unparsed(struct api_context *c, const struct call *call,
+                             const Skein__ApiAnswer *given, struct buf *large)
+{
+    if (given->status != 200 || call->merges_status || call->caller.remote)
+        return false;
+    if (given->parts == 0 && given->body.len > PARSED_MAX)
+        buf_add(large, given->body.data, given->body.len);
+    if (large->len == 0)
+        return false;
+    effect_answer_text(c->step, call->caller.token, 200, TAKE_PTR(large->data), large->len);
+    return true;
+}
+
 static void give_answer(struct api_context *c, const struct call *call,
                         const Skein__ApiAnswer *given, struct buf *large)
 {
     struct err err = {0};
-    bool reads = strcmp(call->call->method, "GET") == 0 && !call->merges_status;
-    if (large->len > 0 && given->status == 200 && reads) {
-        effect_answer_text(c->step, call->caller.token, 200, TAKE_PTR(large->data), large->len);
+    if (pass_on_unparsed(c, call, given, large))
         return;
-    }
     _cleanup_(json_decrefp) json_t *body =
         given->parts > 0
             ? json_loadb(large->data, MIN(large->len, STATUS_MAX), JSON_REJECT_DUPLICATES, NULL)
