@@ -2,7 +2,6 @@
  * only that knows, by its QEMU. Made here once; planner, doctor, pre-check and destination judge by
  * it. */
 #include <errno.h>
-#include <libvirt/libvirt-qemu.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -19,6 +18,7 @@
 #include "agent/io/libvirt/vm/backup.h"
 #include "agent/io/libvirt/vm/inherited.h"
 #include "agent/io/libvirt/vm/media.h"
+#include "agent/io/libvirt/vm/monitor.h"
 #include "agent/io/libvirt/vm/restart_needs.h"
 #include "agent/io/libvirt/vm/state.h"
 #include "agent/io/libvirt/vm/tpm.h"
@@ -230,14 +230,10 @@ void libvirt_describe_mounts(const struct host_pools *pools, unsigned long libvi
  * that have parts which may or may not. */
 static json_t *qemu_reasons(virDomainPtr dom)
 {
-    _cleanup_(freep) char *answer = NULL;
-    if (virDomainQemuMonitorCommand(dom, "{\"execute\": \"query-migrate\"}", &answer, 0) < 0)
+    _cleanup_json_ json_t *migration = NULL;
+    if (monitor_run(dom, "query-migrate", NULL, &migration, &(struct err){0}) < 0)
         return NULL;
-    _cleanup_json_ json_t *o = json_loads(answer, 0, NULL);
-    const json_t *said = json_object_get(o, "return");
-    json_t *reasons = json_object_get(said, "blocked-reasons");
-    if (!json_is_object(said))
-        return NULL;
+    json_t *reasons = json_object_get(migration, "blocked-reasons");
     return json_is_array(reasons) ? json_incref(reasons) : json_array();
 }
 
@@ -245,14 +241,12 @@ static json_t *qemu_reasons(virDomainPtr dom)
  * "-cpu" asks for all of it again there, and libvirt then refuses the VM (virCPUx86UpdateLive). */
 static void check_own_processor(virDomainPtr dom, Skein__VmDetail *vm)
 {
-    static const char question[] =
-        "{\"execute\": \"qom-get\", \"arguments\": {\"path\": \"/machine/unattached/device[0]\", "
-        "\"property\": \"unavailable-features\"}}";
-    _cleanup_(freep) char *answer = NULL;
-    if (virDomainQemuMonitorCommand(dom, question, &answer, 0) < 0)
+    _cleanup_json_ json_t *features = NULL;
+    json_t *arguments = json_pack("{s:s, s:s}", "path", "/machine/unattached/device[0]", "property",
+                                  "unavailable-features");
+    if (monitor_run(dom, "qom-get", arguments, &features, &(struct err){0}) < 0)
         return;
-    _cleanup_json_ json_t *o = json_loads(answer, 0, NULL);
-    const char *feature = json_string_value(json_array_get(json_object_get(o, "return"), 0));
+    const char *feature = json_string_value(json_array_get(features, 0));
     if (feature != NULL)
         xml_add_blocker(
             vm, "BLOCKED", "describe the CPU in <cpu> instead (virsh edit {vm}), and restart it",

@@ -2,6 +2,7 @@
  * one of libvirt's test driver, and its disks are real files. */
 #include "tests/lib/test.h"
 
+#include <libvirt/libvirt-qemu.h>
 #include <unistd.h>
 
 #include "agent/io/host/storage/files.h"
@@ -328,8 +329,20 @@ static void overlay_of_only_the_definition_is_not_merged(void **state _unused_)
     expect_both_files_to_stay();
 }
 
+static const char *top_image; /* of the guest's disk; NULL: QEMU does not answer */
+
+/* libvirt's test driver has no monitor. */
+int virDomainQemuMonitorCommand(virDomainPtr domain _unused_, const char *cmd, char **result,
+                                unsigned int flags _unused_)
+{
+    if (top_image == NULL || strstr(cmd, "query-block") == NULL)
+        return -1;
+    *result = xasprintf("{\"return\": [{}, {\"inserted\": {\"file\": \"%s\"}}]}", top_image);
+    return 0;
+}
+
 /* libvirtd has died within the snapshot. The overlay looks blank until QEMU flushes its writes. */
-static void overlay_that_only_qemu_knows_stays(void **state _unused_)
+static void overlay_that_only_qemu_knows_stays_while_in_use(void **state _unused_)
 {
     struct file_record record;
     struct err err;
@@ -338,12 +351,25 @@ static void overlay_that_only_qemu_knows_stays(void **state _unused_)
     define(disk, NULL);
     record.in_progress = false;
     assert_ok(file_record_put(&record, &err), &err);
+    top_image = disk;
+    expect_finding("the VM's definition does not name it"); /* it has writes */
+    top_image = NULL;
     run("qemu-img create -q -f qcow2 -F raw -b disk " OVERLAY);
 
     FILE *qemu = open_in_qemu(OVERLAY);
     expect_finding("QEMU has it open, but libvirt does not know that");
-    assert_int_equal(pclose(qemu), 0);
+    top_image = overlay;
+    expect_finding("QEMU has it open, but libvirt does not know that");
     run("test -s " OVERLAY);
+
+    struct libvirt lv = {.lock = PTHREAD_MUTEX_INITIALIZER};
+    Skein__HostCapability cap = SKEIN__HOST_CAPABILITY__INIT;
+    top_image = disk;
+    overlay_scan(&(struct libvirt_call){.lv = &lv, .conn = conn}, &cap);
+    top_image = NULL;
+    assert_int_equal(cap.n_unresponsive, 0);
+    assert_false(overlay_is_recorded(overlay));
+    assert_int_equal(pclose(qemu), 0);
     assert_int_equal(virDomainDestroy(dom), 0);
 }
 
@@ -468,7 +494,7 @@ int main(void)
         TEST(overlay_never_replaces_a_write_after_the_pivot),
         TEST(write_before_the_pivot_is_never_dropped),
         TEST(overlay_of_only_the_definition_is_not_merged),
-        TEST(overlay_that_only_qemu_knows_stays),
+        TEST(overlay_that_only_qemu_knows_stays_while_in_use),
         TEST(equal_files_are_merged_after_a_pivot),
         TEST(bypassed_overlay_is_restored_only_on_a_frozen_disk),
         TEST(overlay_with_only_zeros_is_not_blank),
