@@ -362,10 +362,14 @@ static void overlay_that_only_qemu_knows_stays_while_in_use(void **state _unused
     expect_finding("QEMU has it open, but libvirt does not know that");
     run("test -s " OVERLAY);
 
-    struct libvirt lv = {.lock = PTHREAD_MUTEX_INITIALIZER};
+    struct hypervisor *hv = NULL;
     Skein__HostCapability cap = SKEIN__HOST_CAPABILITY__INIT;
+    assert_ok(
+        hypervisor_libvirt_ops.open(&(struct hypervisor_conf){0}, "test:///default", &hv, &err),
+        &err);
     top_image = disk;
-    overlay_scan(&(struct libvirt_call){.lv = &lv, .conn = conn}, &cap);
+    overlay_scan(&(struct libvirt_call){.lv = (struct libvirt *)hv, .conn = conn}, &cap);
+    hypervisor_libvirt_ops.close(hv);
     top_image = NULL;
     assert_int_equal(cap.n_unresponsive, 0);
     assert_false(overlay_is_recorded(overlay));
