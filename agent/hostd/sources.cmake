@@ -300,6 +300,7 @@ take_sources(skein-libvirt skein_libvirt
     agent/io/libvirt/vm/kept_metadata.c
     agent/io/libvirt/vm/late_copy.c
     agent/io/libvirt/vm/media.c
+    agent/io/libvirt/vm/monitor.c
     agent/io/libvirt/vm/privileges.c
     agent/io/libvirt/vm/restart_needs.c
     agent/io/libvirt/vm/start.c
