@@ -268,6 +268,10 @@ static int create_overlay_files(const struct difference *d, struct err *err)
 static int fail_to_freeze(const struct difference *d, struct err *err)
 {
     overlay_obstacles_note_result(d->copy.lv, d->move->uuid, true);
+    /* virtlockd keeps the lease of an overlay that libvirtd has forgotten. The action must be
+     * repeated all the same, so that the full mirror gets its turn. */
+    if (err->code == ERR_CONFLICT)
+        err->code = ERR_HYPERVISOR;
     return err_wrap(err, "cannot freeze the disks of VM %s", d->move->vm);
 }
 

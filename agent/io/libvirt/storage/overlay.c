@@ -353,19 +353,14 @@ static const struct disk_chain *find_bypass(const struct owner *o, const struct 
     return has_unmerged_writes(record) && overlay_offline_is_current(record) ? chain : NULL;
 }
 
-/* A libvirtd that dies within the snapshot forgets an overlay that QEMU has opened. Only QEMU knows
- * whether it has also switched the guest to that overlay. */
-static bool was_only_opened(virDomainPtr dom, const struct file_record *record)
+static int delete_unused(virConnectPtr conn, const struct owner *o,
+                         const struct file_record *record, struct err *err)
 {
-    struct image image;
-    return image_read(record->path, "qcow2", IMAGE_BLANK, &image) && image.blank &&
-           monitor_is_top_image(dom, record->copy);
-}
-
-static int delete_unused(virConnectPtr conn, virDomainPtr dom, const struct file_record *record,
-                         struct err *err)
-{
-    bool has_writes = has_unmerged_writes(record) && !was_only_opened(dom, record);
+    /* A libvirtd that dies within the snapshot forgets an overlay that QEMU has opened, and may
+     * already use. QEMU cannot migrate while it has a deleted image open. */
+    if (!record->is_merged && o->seen.state != SKEIN__VM_STATE__VM_STOPPED)
+        monitor_close_unused_image(o->dom, record->path);
+    bool has_writes = has_unmerged_writes(record);
     if (has_writes && files_is_locked(record->path))
         return err_set(err, ERR_CONFLICT, "QEMU has it open, but libvirt does not know that");
     if (has_writes)
@@ -426,7 +421,7 @@ static int take_step(virConnectPtr conn, const char *path, struct err *err)
                    ? -(int)err->code
                    : 1;
     if (chain == NULL)
-        return delete_unused(conn, o.dom, &record, err);
+        return delete_unused(conn, &o, &record, err);
     if (check_chain(chain, &record, err) < 0)
         return -(int)err->code;
     if (o.seen.state == SKEIN__VM_STATE__VM_STOPPED)

@@ -12,7 +12,7 @@
 int monitor_run(virDomainPtr dom, const char *name, json_t *arguments, json_t **ret,
                 struct err *err);
 
-/* Returns true if QEMU says that a device of the guest uses this image without an overlay. */
-bool monitor_is_top_image(virDomainPtr dom, const char *path);
+/* Asks QEMU to close an image. QEMU refuses if a device, a job or another image uses it. */
+void monitor_close_unused_image(virDomainPtr dom, const char *path);
 
 #endif

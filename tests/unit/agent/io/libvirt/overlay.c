@@ -13,6 +13,7 @@
 #include "agent/io/libvirt/vm/backup.h"
 #include "agent/io/libvirt/vm/gate_probe.h"
 #include "proto/base/texts.h"
+#include "proto/canon.h"
 #include "proto/codec.h"
 
 #define UUID "00000000-0000-4000-8000-000000000001"
@@ -329,15 +330,36 @@ static void overlay_of_only_the_definition_is_not_merged(void **state _unused_)
     expect_both_files_to_stay();
 }
 
-static const char *top_image; /* of the guest's disk; NULL: QEMU does not answer */
+/* A QEMU that has the overlay open, for libvirt's test driver, which has no monitor. */
+static struct {
+    FILE *process;
+    bool uses_overlay, has_format_node;
+} qemu_of_vm;
 
-/* libvirt's test driver has no monitor. */
 int virDomainQemuMonitorCommand(virDomainPtr domain _unused_, const char *cmd, char **result,
                                 unsigned int flags _unused_)
 {
-    if (top_image == NULL || strstr(cmd, "query-block") == NULL)
+    if (qemu_of_vm.process == NULL)
         return -1;
-    *result = xasprintf("{\"return\": [{}, {\"inserted\": {\"file\": \"%s\"}}]}", top_image);
+    if (strstr(cmd, "query-named-block-nodes") != NULL) {
+        _cleanup_json_ json_t *reply = json_pack(
+            "{s:[{s:s, s:s, s:s}, {s:s, s:s, s:o}, {s:s, s:s, s:s}]}", "return", "node-name",
+            "storage", "drv", "file", "file", overlay, "node-name", "format", "drv", "qcow2",
+            "file", json_sprintf("json:{\"file\": {\"filename\": \"%s\"}}", overlay), "node-name",
+            "disk", "drv", "file", "file", disk);
+        *result = json_dumps(reply, 0);
+        return 0;
+    }
+    bool is_format = strstr(cmd, "\"format\"") != NULL;
+    assert_true(is_format || strstr(cmd, "\"storage\"") != NULL);
+    if (qemu_of_vm.uses_overlay || (!is_format && qemu_of_vm.has_format_node)) {
+        *result = xstrdup("{\"error\": {\"desc\": \"the node is in use\"}}");
+        return 0;
+    }
+    qemu_of_vm.has_format_node = false;
+    if (!is_format)
+        assert_int_equal(pclose(TAKE_PTR(qemu_of_vm.process)), 0);
+    *result = xstrdup("{\"return\": {}}");
     return 0;
 }
 
@@ -351,14 +373,10 @@ static void overlay_that_only_qemu_knows_stays_while_in_use(void **state _unused
     define(disk, NULL);
     record.in_progress = false;
     assert_ok(file_record_put(&record, &err), &err);
-    top_image = disk;
-    expect_finding("the VM's definition does not name it"); /* it has writes */
-    top_image = NULL;
     run("qemu-img create -q -f qcow2 -F raw -b disk " OVERLAY);
 
-    FILE *qemu = open_in_qemu(OVERLAY);
-    expect_finding("QEMU has it open, but libvirt does not know that");
-    top_image = overlay;
+    qemu_of_vm.process = open_in_qemu(OVERLAY);
+    qemu_of_vm.uses_overlay = qemu_of_vm.has_format_node = true;
     expect_finding("QEMU has it open, but libvirt does not know that");
     run("test -s " OVERLAY);
 
@@ -367,13 +385,12 @@ static void overlay_that_only_qemu_knows_stays_while_in_use(void **state _unused
     assert_ok(
         hypervisor_libvirt_ops.open(&(struct hypervisor_conf){0}, "test:///default", &hv, &err),
         &err);
-    top_image = disk;
+    qemu_of_vm.uses_overlay = false;
     overlay_scan(&(struct libvirt_call){.lv = (struct libvirt *)hv, .conn = conn}, &cap);
-    hypervisor_libvirt_ops.close(hv);
-    top_image = NULL;
+    hv->ops->close(hv);
+    assert_null(qemu_of_vm.process);
     assert_int_equal(cap.n_unresponsive, 0);
     assert_false(overlay_is_recorded(overlay));
-    assert_int_equal(pclose(qemu), 0);
     assert_int_equal(virDomainDestroy(dom), 0);
 }
 
