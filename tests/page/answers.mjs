@@ -76,8 +76,7 @@ const fatesOf = (vms) => [...new Set(vms.map((vm) => vm.fate))].sort().map((fate
 /** The API must give these fates, the command line its summary, and the page's panel these lines. */
 async function compareIncident(what, { read, subject, fates, panel, lines }) {
   const { summary, vms } = await until(`the API has ${fates}`, () => { const one = read(api('/v1/incidents')); return one && fatesOf(one.vms) === fates && one })
-  // A leader in the hot room hands over, and the command fails in that moment.
-  const cli = await until('the command line answers', () => skein('why', subject))
+  const cli = skein('why', subject)
   say(cli.includes(summary) && vms.every((vm) => summary.includes(vm.name)), `${what}: the command line names the API’s VMs and fates`, cli)
   await go(page, '#/')
   for (const line of lines) await shows(page, `${panel} :is(h2, p)`, new RegExp(`^${line}$`))

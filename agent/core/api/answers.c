@@ -1,5 +1,5 @@
 /* answers.c - responses and their HTTP statuses. */
-#include "agent/core/api/api_priv.h"
+#include "agent/core/api/handover.h"
 
 unsigned api_status_of(enum err_code code)
 {
@@ -19,6 +19,7 @@ unsigned api_status_of(enum err_code code)
 /* Takes body. */
 void api_answer(struct api_context *c, const struct caller *to, unsigned status, json_t *body)
 {
+    api_drop_request(c->api, to);
     if (to->remote)
         api_send_answer(c->step, to, status, body);
     else
@@ -28,6 +29,8 @@ void api_answer(struct api_context *c, const struct caller *to, unsigned status,
 void api_answer_status(struct api_context *c, const struct caller *to, unsigned status,
                        const struct err *err)
 {
+    if (api_pass_to_next_leader(c, to, err))
+        return;
     api_answer(c, to, status,
                json_pack("{s:{s:s, s:o}}", "error", "code", err_name(err->code), "message",
                          api_text(err->msg)));

@@ -8,6 +8,7 @@
 #include "agent/core/api/calls.h"
 #include "agent/core/api/command_check.h"
 #include "agent/core/api/ha.h"
+#include "agent/core/api/handover.h"
 #include "agent/core/api/incidents.h"
 #include "agent/core/api/invitations.h"
 #include "agent/core/api/listing.h"
@@ -25,7 +26,6 @@
 #include "agent/core/plan/plan.h"
 #include "proto/base/texts.h"
 
-#define ELECTION_MS 5000     /* for a planner, when there is none yet */
 #define RELAY_MARGIN_MS 1000 /* the planner's own timeout arrives before the asker's ends */
 #define TARGET_MAX 1024      /* bytes of a path, and of a query */
 
@@ -47,22 +47,28 @@ static const struct route {
     api_show *show;       /* any other GET */
     api_post *post;       /* POST that needs no signature, or GET that waits */
     bool reads_fleet;     /* a task writes the response; the handler must have no side effects */
+    bool needs_reports;   /* waits for a new leader to know the VMs (handover.h) */
     bool refuses_viewers; /* checked by the agent that the user has connected to */
 } routes[] = {
     // clang-format off
     {"GET", "/v1/status", HERE, .get = api_status},
     {"GET", "/v1/hosts", HERE, .show = api_show_hosts},
-    {"GET", "/v1/vms", BETTER, .show = api_show_vms, .reads_fleet = true},
+    {"GET", "/v1/vms", BETTER, .show = api_show_vms, .reads_fleet = true, .needs_reports = true},
     {"GET", "/v1/vms/*/places", .place = SHELL},
     {"GET", "/v1/vms/*/definition", PLANNER, .show = api_show_definition, .refuses_viewers = true},
-    {"GET", "/v1/vms/*/why", PLANNER, .post = api_explain_vm},
-    {"GET", "/v1/why", PLANNER, .post = api_explain},
-    {"GET", "/v1/obstacles", BETTER, .show = api_show_obstacles, .reads_fleet = true},
-    {"GET", "/v1/waves", PLANNER, .show = api_show_site_waves, .reads_fleet = true},
-    {"GET", "/v1/incidents", BETTER, .get = api_show_incidents, .reads_fleet = true},
+    {"GET", "/v1/vms/*/why", PLANNER, .post = api_explain_vm, .needs_reports = true},
+    {"GET", "/v1/why", PLANNER, .post = api_explain, .needs_reports = true},
+    {"GET", "/v1/obstacles", BETTER, .show = api_show_obstacles, .reads_fleet = true,
+     .needs_reports = true},
+    {"GET", "/v1/waves", PLANNER, .show = api_show_site_waves, .reads_fleet = true,
+     .needs_reports = true},
+    {"GET", "/v1/incidents", BETTER, .get = api_show_incidents, .reads_fleet = true,
+     .needs_reports = true},
     {"GET", "/v1/ha", PLANNER, .show = api_show_ha, .reads_fleet = true},
-    {"GET", "/v1/leftovers", BETTER, .get = api_show_leftovers, .reads_fleet = true},
-    {"GET", "/v1/snapshot", BETTER, .show = api_show_snapshot, .reads_fleet = true},
+    {"GET", "/v1/leftovers", BETTER, .get = api_show_leftovers, .reads_fleet = true,
+     .needs_reports = true},
+    {"GET", "/v1/snapshot", BETTER, .show = api_show_snapshot, .reads_fleet = true,
+     .needs_reports = true},
     {"GET", "/v1/plans", PLANNER, .show = api_show_plans},
     {"GET", "/v1/plans/*", PLANNER, .show = api_show_plan, .reads_fleet = true},
     {"GET", "/v1/plans/*/report", PLANNER, .show = api_show_plan_report},
@@ -73,15 +79,17 @@ static const struct route {
     {"POST", "/v1/reservations/release", PLANNER, .post = api_release},
     {"GET", "/v1/fence", PLANNER, .show = api_show_fence},
     {"GET", "/v1/bmcs", PLANNER, .get = api_show_bmcs},
-    {"GET", "/v1/power", PLANNER, .show = api_show_power, .reads_fleet = true},
-    {"POST", "/v1/power/preview", PLANNER, .post = api_preview_power_saving},
+    {"GET", "/v1/power", PLANNER, .show = api_show_power, .reads_fleet = true,
+     .needs_reports = true},
+    {"POST", "/v1/power/preview", PLANNER, .post = api_preview_power_saving, .needs_reports = true},
     {"POST", "/v1/undo/preview", HERE, .post = api_preview_undo},
     {"GET", "/v1/maintenance", PLANNER, .get = api_show_maintenance},
     {"GET", "/v1/progress", PLANNER, .show = api_show_progress},
     {"GET", "/v1/roll", PLANNER, .get = api_show_roll},
     {"GET", "/v1/cluster", PLANNER, .get = api_show_cluster_state},
     {"GET", "/v1/freezes", PLANNER, .get = api_show_freezes},
-    {"GET", "/v1/holds", PLANNER, .get = api_show_holds, .reads_fleet = true},
+    {"GET", "/v1/holds", PLANNER, .get = api_show_holds, .reads_fleet = true,
+     .needs_reports = true},
     {"GET", "/v1/exceptions", PLANNER, .get = api_show_exceptions},
     {"GET", "/v1/orders", PLANNER, .get = api_show_orders},
     {"GET", "/v1/alerts", PLANNER, .get = api_show_alerts},
@@ -93,8 +101,9 @@ static const struct route {
     {"POST", "/v1/config/compare", .place = SHELL},
     {"GET", "/v1/commands", BETTER, .get = api_list_commands},
     {"POST", "/v1/commands", .place = SIGNED_COMMAND},
-    {"GET", "/v1/selection", PLANNER, .show = api_show_selection, .reads_fleet = true},
-    {"POST", "/v1/commands/check", PLANNER, .post = api_check_command},
+    {"GET", "/v1/selection", PLANNER, .show = api_show_selection, .reads_fleet = true,
+     .needs_reports = true},
+    {"POST", "/v1/commands/check", PLANNER, .post = api_check_command, .needs_reports = true},
     {"GET", "/v1/tags", PLANNER, .show = api_show_tags, .reads_fleet = true},
     {"GET", "/v1/tokens", PLANNER, .get = api_show_tokens},
     {"POST", "/v1/tokens/use", PLANNER, .post = api_token_use},
@@ -227,16 +236,16 @@ static int show_in_task(struct api *api, struct api_context *c, const struct cal
 static int read_at_planner(struct api *api, struct api_context *c, const struct caller *caller,
                            const struct api_request *r, const struct route *route, struct err *err)
 {
-    struct caller asker = *caller;
-    if (route->place == BETTER) /* what is known here is answer enough */
-        asker.planner_by = 0;
     if (route->show == api_show_plan && wait_for_preview(api, c, caller, r))
         return 0;
     if (api_leads(c) && route->reads_fleet)
         return show_in_task(api, c, caller, r, route, err);
     if (api_leads(c))
         return show(c, caller, r, route, err);
-    int rc = api_hand_on(api, c, &asker, r, false, err);
+    /* What is known here must do, unless the next leader is about to take over. */
+    if (route->place == BETTER && !api_is_changing_leader(c) && !api_can_reach_leader(c, err))
+        return show(c, caller, r, route, err);
+    int rc = api_hand_on(api, c, caller, r, false, err);
     return rc < 0 && route->place == BETTER ? show(c, caller, r, route, err) : rc;
 }
 
@@ -289,6 +298,8 @@ static int dispatch(struct api *api, struct api_context *c, const struct caller 
             return err_set(err, ERR_DENIED,
                            "the response can contain secrets, so this request requires the "
                            "operator, approver or admin role");
+        if (route->needs_reports && api_awaits_reports(c))
+            return api_repeat_soon(api, c, caller, &r, err);
         if (route->post != NULL)
             return route->post(api, c, caller, &r, err);
         if (route->place == HERE)
@@ -307,6 +318,15 @@ void api_serve(struct api *api, struct api_context *c, const struct caller *call
                const Skein__ApiCall *call)
 {
     struct err err = {0};
+    if (api_leads(c)) {
+        api_keep_request(c, caller, call);
+    } else if (caller->remote) {
+        err_set(&err, ERR_NOT_LEADER, "%s is not the leader; %s%s", c->step->conf->host,
+                c->leader[0] != '\0' ? c->leader : "nobody",
+                c->leader[0] != '\0' ? " is" : " is elected");
+        api_answer_err(c, caller, &err);
+        return;
+    }
     if (dispatch(api, c, caller, call, &err) < 0)
         api_answer_err(c, caller, &err);
 }
@@ -317,7 +337,7 @@ void api_call(struct api *api, struct api_context *c, uint64_t token, const Skei
     struct caller caller = {.token = token,
                             .arrived = now,
                             .deadline = now + API_TIMEOUT_MS,
-                            .planner_by = now + ELECTION_MS};
+                            .planner_by = now + API_ELECTION_MS};
     snprintf(caller.guest, sizeof caller.guest, "%s", call->guest != NULL ? call->guest : "");
     api_serve(api, c, &caller, call);
 }
@@ -337,13 +357,5 @@ void api_relayed(struct api *api, struct api_context *c, const char *from, uint6
         .deadline = c->step->now.mono + API_TIMEOUT_MS - RELAY_MARGIN_MS,
     };
     snprintf(caller.host, sizeof caller.host, "%s", from);
-    if (!api_leads(c)) {
-        struct err err;
-        err_set(&err, ERR_NOT_LEADER, "%s is not the leader; %s%s", c->step->conf->host,
-                c->leader[0] != '\0' ? c->leader : "nobody",
-                c->leader[0] != '\0' ? " is" : " is elected");
-        effect_reply(c->step, from, id, NULL, &err);
-        return;
-    }
     api_serve(api, c, &caller, call);
 }

@@ -32,7 +32,7 @@ struct api_context {
     const char *leader;              /* "" when nobody is known to plan */
     uint64_t term;
     msec leader_changed_mono;            /* 0: never */
-    const struct api *api;               /* may be NULL */
+    struct api *api;                     /* may be NULL */
     const struct voter_wake *voter_wake; /* may be NULL */
 };
 

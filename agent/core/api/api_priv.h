@@ -69,6 +69,8 @@ struct api {
     struct parts parts;  /* of a large answer; the leader sends one at a time */
     struct call *calls;
     size_t n, cap;
+    struct kept_request *kept; /* see handover.h */
+    size_t n_kept, cap_kept;
     struct api_placements *placements; /* NULL until the first request */
     struct api_previews *previews;     /* NULL while no preview exists */
     struct vm_findings vm_findings;

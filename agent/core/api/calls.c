@@ -4,6 +4,7 @@
  * envelope (at the planner), the plan that answers a request. */
 #include "agent/core/api/calls.h"
 
+#include "agent/core/api/handover.h"
 #include "agent/core/api/invitations.h"
 
 /* ---- the list ---- */
@@ -32,6 +33,8 @@ void api_free(struct api *api)
     json_decref(api->alarm_watch.absent_since);
     json_decref(api->invitations);
     json_decref(api->manifests);
+    api_expire_requests(api, INT64_MAX);
+    free(api->kept);
     free(api->calls);
     free(api);
 }
@@ -151,6 +154,7 @@ bool api_waits(const struct api *api)
 void api_tick(struct api *api, struct api_context *c)
 {
     vm_findings_tick(&api->vm_findings, c); /* first, because the model can fill many ticks */
+    api_expire_requests(api, c->step->now.mono);
     api_placements_tick(api, c);
     api_previews_tick(api, c);
     alarms_tick(&api->alarm_watch, c);

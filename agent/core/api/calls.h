@@ -8,6 +8,12 @@
 void api_serve(struct api *api, struct api_context *c, const struct caller *caller,
                const Skein__ApiCall *call);
 
+/* Serves the call again in a moment. It must have had no effect. Takes what call holds. */
+void api_ask_again(struct api *api, struct api_context *c, struct call *call);
+
+/* Returns false, and says why, if no request can be handed on to a leader now. */
+bool api_can_reach_leader(const struct api_context *c, struct err *err);
+
 /* Frees what the call holds. */
 void api_call_done(struct call *call);
 

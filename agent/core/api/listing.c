@@ -1,5 +1,6 @@
 #include "agent/core/api/listing.h"
 
+#include "agent/core/api/handover.h"
 #include "agent/core/api/parts.h"
 #include "proto/canon.h"
 
@@ -38,6 +39,7 @@ static void send_response(void *context, struct step *s, const struct err *err, 
     const struct caller *to = &listing->caller;
     size_t len = result->len;
     listing->api->n_listings--;
+    api_drop_request(listing->api, to);
     if (err->code != ERR_OK)
         api_answer_err(&(struct api_context){.step = s}, to, err);
     else if (to->remote)

@@ -655,7 +655,7 @@ void api_placements_tick(struct api *api, struct api_context *c)
         tend_model(p, c);
     while (p != NULL && p->n > 0) {
         if (!api_leads(c)) {
-            err_set(&err, ERR_UNAVAILABLE, "the leader changed during the placement; try again");
+            err_set(&err, ERR_NOT_LEADER, "the leader changed during the placement; try again");
             fail(p, c, &err);
         } else if (c->step->now.mono >= p->queue[0].deadline) {
             err_set(&err, ERR_TIMEOUT,

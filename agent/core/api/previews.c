@@ -196,7 +196,7 @@ static bool tend(struct api_previews *all, struct preview *p, struct api_context
     if (!p->has_caller) /* keep the preview until its job in the worker has ended */
         return now >= p->kept_until && p->token == 0;
     if (!api_leads(c) && !p->has_ended && p->token == 0) {
-        err_set(&p->failure, ERR_UNAVAILABLE, "the leader changed during the preview; try again");
+        err_set(&p->failure, ERR_NOT_LEADER, "the leader changed during the preview; try again");
         p->has_ended = true;
     }
     if (may_begin(all, p, c))

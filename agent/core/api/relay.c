@@ -13,7 +13,7 @@
 
 /* ---- handing on to the planner ---- */
 
-static bool planner_reachable(const struct api_context *c, struct err *err)
+bool api_can_reach_leader(const struct api_context *c, struct err *err)
 {
     if (c->leader[0] == '\0') {
         api_no_planner(c, err);
@@ -28,8 +28,7 @@ static bool planner_reachable(const struct api_context *c, struct err *err)
     return false;
 }
 
-/* The call has not reached a leader, so it can safely be repeated. Takes what call holds. */
-static void ask_again(struct api *api, struct api_context *c, struct call *call)
+void api_ask_again(struct api *api, struct api_context *c, struct call *call)
 {
     call->stage = CALL_RESEND;
     call->resend_at = c->step->now.mono + RESEND_MS;
@@ -67,7 +66,7 @@ Skein__ApiCall *api_copy_request(const struct api_request *r)
 int api_hand_on(struct api *api, struct api_context *c, const struct caller *caller,
                 const struct api_request *r, bool merges_status, struct err *err)
 {
-    bool reachable = planner_reachable(c, err);
+    bool reachable = api_can_reach_leader(c, err);
     bool waits = !reachable && !merges_status && c->step->now.mono < caller->planner_by;
     if ((!reachable && !waits) || !api_can_wait(api, err))
         return -(int)err->code;
@@ -79,7 +78,7 @@ int api_hand_on(struct api *api, struct api_context *c, const struct caller *cal
     if (merges_status)
         call.caller.deadline = MIN(caller->deadline, c->step->now.mono + STATUS_WAIT_MS);
     if (waits)
-        ask_again(api, c, &call);
+        api_ask_again(api, c, &call);
     else
         api_relay(api, c, &call, c->leader);
     return 0;
@@ -104,7 +103,7 @@ bool api_wait_for_roster(struct api *api, struct api_context *c, const struct ca
     if (c->step->now.mono >= caller->planner_by || !api_can_wait(api, &err))
         return false;
     struct call call = {.caller = *caller, .call = api_copy_request(r)};
-    ask_again(api, c, &call);
+    api_ask_again(api, c, &call);
     return true;
 }
 
@@ -114,7 +113,7 @@ int api_repeat_soon(struct api *api, struct api_context *c, const struct caller 
     if (!api_can_wait(api, err))
         return -(int)err->code;
     struct call call = {.caller = *caller, .call = api_copy_request(r)};
-    ask_again(api, c, &call);
+    api_ask_again(api, c, &call);
     return 0;
 }
 
@@ -195,7 +194,7 @@ void api_reply(struct api *api, struct api_context *c, const char *from, const S
         give_answer(c, &call, reply->api, &large);
     } else if (reply->code != NULL && err_from_name(reply->code) == ERR_NOT_LEADER &&
                c->step->now.mono < call.caller.planner_by) {
-        ask_again(api, c, &call);
+        api_ask_again(api, c, &call);
         return;
     } else {
         give_refusal(c, &call, reply);

@@ -205,10 +205,9 @@ check "and the hold" skein vm release vm3 $(as admin)
 previewed_then_applied() { skein "$@" --dry-run $(as admin) && skein "$@" --yes $(as admin); }
 for command in "plan approve --wait=60 $PLAN" "plan rollback $PLAN" "host cordon hv4" "host uncordon hv4" "drain hv4" "restore hv4" \
     "freeze --for 1h" unfreeze "policy pause" "policy resume" "ha enable" "ha disable" "roll start --program patch hv4" "roll pause" \
-    "roll resume" "roll cancel" "cluster shutdown --keep-hosts-on --no-wait" "cluster start --no-wait"; do
+    "roll resume" "roll cancel" "cluster shutdown --keep-hosts-on --no-wait" "cluster start"; do
     check "skein $command is previewed, and then accepted" previewed_then_applied $command
 done
 
-check "the VM runs again" wait_until 60 eval 'skein vm list -o json | jq -e "any(.vms[]; .name == \"vm2\" and .state == \"running\")"'
 check "a host fails" sim ctl power hv2 off
 check "a start does not call its VM active" wait_until 60 is_refused_with "because its host hv2" skein vm start --dry-run vm2

@@ -197,11 +197,13 @@ struct arbiter planning_get_arbiter(const struct planning *d _unused_, const str
         .s = s, .view = view, .state = state, .drain_policy = ADMIN_DRAIN_POLICY};
 }
 
+static bool lacks_reports;
+
 int term_check_can_plan(const struct term *term _unused_, const struct step *s _unused_,
                         const struct view *view _unused_, const struct state *state _unused_,
-                        struct err *err _unused_)
+                        struct err *err)
 {
-    return 0;
+    return lacks_reports ? err_set(err, ERR_UNAVAILABLE, "the hosts have not reported") : 0;
 }
 
 const char *needs_get_stop_reason(const struct needs *d _unused_)

@@ -140,6 +140,83 @@ static void test_relay_follows_the_planner(void **unused _unused_)
     world_free(w);
 }
 
+static void change_leader(struct world *w, const char *leader)
+{
+    w->c.leader = leader;
+    w->c.leader_changed_mono = w->step.now.mono;
+}
+
+static void tick_after(struct world *w, msec span)
+{
+    effects_clear(&w->out);
+    w->step.now.mono += span;
+    api_tick(w->api, &w->c);
+}
+
+/* The old leader refuses the list, and nobody leads for a moment. */
+static void test_a_list_waits_for_the_next_leader(void **unused _unused_)
+{
+    struct world *w = world_new("hv2");
+    call(w, "GET", "/v1/vms", NULL, NULL);
+    reply(w, asked(w, "hv2"), 0, "hv2 is not the leader", "NOT_LEADER");
+    assert_int_equal(w->out.n, 0);
+    change_leader(w, "");
+    tick_after(w, 250);
+    assert_int_equal(w->out.n, 0);
+    change_leader(w, "hv1");
+    tick_after(w, 250);
+    _cleanup_json_ json_t *whole = answered(w, 200);
+    assert_true(json_is_false(json_object_get(whole, "partial")));
+
+    change_leader(w, "");
+    call(w, "GET", "/v1/vms", NULL, NULL);
+    assert_int_equal(w->out.n, 0);
+    tick_after(w, 5000);
+    _cleanup_json_ json_t *own = answered(w, 200);
+    assert_true(json_is_true(json_object_get(own, "partial")));
+    world_free(w);
+}
+
+static void test_a_new_leader_waits_for_reports(void **unused _unused_)
+{
+    struct world *w = world_new("hv1");
+    change_leader(w, "hv1");
+    lacks_reports = true;
+    call(w, "GET", "/v1/vms", NULL, NULL);
+    tick_after(w, 250);
+    assert_int_equal(w->out.n, 0);
+    lacks_reports = false;
+    tick_after(w, 250);
+    json_decref(answered(w, 200));
+
+    lacks_reports = true; /* a host has failed, and never reports */
+    call(w, "GET", "/v1/vms", NULL, NULL);
+    tick_after(w, 4000);
+    json_decref(answered(w, 200));
+    lacks_reports = false;
+    world_free(w);
+}
+
+#define DRAIN_PREVIEW "{\"kind\":\"drain\",\"hosts\":[\"hv1\"]}"
+
+static void test_the_old_leader_passes_its_work_on(void **unused _unused_)
+{
+    static const char *const requests[][2] = {{"/v1/previews", DRAIN_PREVIEW},
+                                              {"/v1/placements", "{\"vm\":\"web1\"}"}};
+    for (size_t i = 0; i < ARRAY_SIZE(requests); i++) {
+        struct world *w = world_new("hv1");
+        w->c.api = w->api;
+        call(w, "POST", requests[i][0], NULL, requests[i][1]);
+        change_leader(w, "hv2");
+        tick_after(w, 50);
+        assert_int_equal(w->out.n, 0);
+        tick_after(w, 250);
+        reply(w, asked(w, "hv2"), 200, "{}", NULL);
+        json_decref(answered(w, 200));
+        world_free(w);
+    }
+}
+
 static void test_relayed_command(void **unused _unused_)
 {
     struct world *w = world_new("hv2");
@@ -226,6 +303,18 @@ static void test_relay_gives_up(void **unused _unused_)
     world_free(w);
 }
 
+/* Only a refusal with this code makes the other agent repeat the request. */
+static void test_the_old_leader_returns_relayed_work(void **unused _unused_)
+{
+    struct world *w = world_new("hv1");
+    relayed(w, "POST", "/v1/previews", DRAIN_PREVIEW);
+    change_leader(w, "");
+    tick_after(w, 50);
+    _cleanup_(skein_frame_freep) Skein__Frame *frame = sent(w, "hv2");
+    assert_string_equal(frame->reply->code, "NOT_LEADER");
+    world_free(w);
+}
+
 static void test_answers_to_others(void **unused _unused_)
 {
     struct world *w = world_new("hv1");
@@ -301,6 +390,10 @@ int main(void)
         cmocka_unit_test(test_commands_wait_for_the_roster),
         cmocka_unit_test(test_relay_gives_up),
         cmocka_unit_test(test_relay_follows_the_planner),
+        cmocka_unit_test(test_a_list_waits_for_the_next_leader),
+        cmocka_unit_test(test_a_new_leader_waits_for_reports),
+        cmocka_unit_test(test_the_old_leader_passes_its_work_on),
+        cmocka_unit_test(test_the_old_leader_returns_relayed_work),
         cmocka_unit_test(test_relayed_command),
         cmocka_unit_test(test_answers_to_others),
         cmocka_unit_test(test_status_is_completed_by_the_planner),
