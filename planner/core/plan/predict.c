@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "planner/core/constraints/fit_files.h"
 #include "planner/core/model/defects.h"
 #include "planner/core/model/handover_time.h"
 #include "planner/core/model/kept_copies.h"
@@ -236,6 +237,9 @@ static void add_storage(const struct model_vm *vm, const struct model_host *to, 
     int n_files;
     const struct model_file *files = kept_copies_list_files(vm, &whole, &n_files);
     for (int i = 0; i < n_files; i++) {
+        /* The plan's list of files omits a read-only file that the destination already has. */
+        if (!fit_copy_would_send_file(vm, &files[i], to))
+            mib -= MIN(files[i].mib, mib);
         if (!kept_copies_apply(&files[i], how))
             continue;
         read_mib = sat_add(read_mib, files[i].mib);
@@ -265,6 +269,9 @@ void predict_preparation(const struct model *m, struct planner_action *a)
 {
     const struct model_vm *vm = &m->vms[a->vm];
     int64_t mib = MAX(vm->local_disk_mib, (int64_t)0);
+    for (int i = 0; i < vm->n_files; i++) /* the other files are left for the migration */
+        if (vm->files[i].by_difference != TRI_YES)
+            mib -= MIN(vm->files[i].mib, mib);
     int64_t sent_mib = mib - MIN(kept_copies_vm_mib(vm, &m->hosts[a->to]), mib);
     /* The limits of the request and of the source also apply to the reading. */
     int64_t read_mib_s = MIN((int64_t)DISK_READ_MIB_S, MAX((int64_t)a->how.bandwidth_mib_s, 1));

@@ -116,6 +116,22 @@ static void a_plan_lists_only_the_files_that_it_copies(void **state _unused_)
     assert_null(json_object_get(json_object_get(action_of(equal), "parameters"), "copy_storage"));
 }
 
+static int64_t estimate_with_base_image(const char *destination)
+{
+    _cleanup_json_ json_t *body =
+        drain("{'local_disk_mib':800,'needs':['file/cd@hdd:/fast/seed 9'],'files':[" DISK
+              ",{'disk':'hdd','path':'/fast/seed','mib':300,'read_only':true}]}",
+              destination, "drain");
+    return number_at(action_of(body), "estimate.mib");
+}
+
+static void the_estimate_counts_only_the_listed_files(void **state _unused_)
+{
+    int64_t without = estimate_with_base_image(
+        "{'offers':['file:/fast/seed 9','accepts:files','directory:fast /fast']}");
+    assert_int_equal(estimate_with_base_image("{}"), without + 300);
+}
+
 static void a_file_that_was_just_deleted_is_sent_again(void **state _unused_)
 {
     _cleanup_json_ json_t *body =
@@ -140,6 +156,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_host_that_can_take_the_files_is_chosen),
         cmocka_unit_test(a_plan_lists_only_the_files_that_it_copies),
+        cmocka_unit_test(the_estimate_counts_only_the_listed_files),
         cmocka_unit_test(a_file_that_was_just_deleted_is_sent_again),
         cmocka_unit_test(a_seed_image_obeys_the_storage_rule),
     };
