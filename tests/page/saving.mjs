@@ -28,7 +28,7 @@ await run({
     const { changes, pinned_hosts: pinned, wake_tests: tests } = await (await response).json()
     const messages = changes.map((change) => change.message)
     say(tests === 1 && Object.keys(pinned).join() === 'hv4', 'the leader proposes one wake test, and names the host that cannot be emptied', JSON.stringify(pinned))
-    say(/Use 3 voters instead of 5.*Test 1 of.*from 22:00 to 05:30 \(Asia\/Tokyo\)/.test(messages.join()), 'and fewer voters, and the browser’s time zone', messages.join())
+    say(/Use 3 voters instead of 5.*from 22:00 to 05:30 \(Asia\/Tokyo\).*Test 1 of/.test(messages.join()), 'and fewer voters, and the browser’s time zone', messages.join())
     await shows(page, '#proposal', 'hv4 stays awake, because a VM cannot leave it')
     say((await page.locator('#changes span').allInnerTexts()).join() === messages.join(), 'the page shows these changes')
     const printed = skein('power', 'enable', '--dry-run', '--zone', 'Asia/Tokyo').split('\n').filter((line) => line.startsWith('  - '))

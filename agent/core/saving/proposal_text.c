@@ -216,7 +216,7 @@ json_t *saving_list_changes(const struct saving_proposal *p)
     add_votes(p, changes);
     add_reserve(p, changes);
     add_copies(p, changes);
-    add_tests(p, changes);
     add_schedule(p, changes);
+    add_tests(p, changes);
     return changes;
 }

@@ -9,6 +9,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/user_context.h"
 #include "agent/ctl/show/table.h"
@@ -243,6 +244,11 @@ static int run_set(struct job *j, struct err *err)
 
 static int run_remove(struct job *j, struct err *err)
 {
+    /* An interrupted removal may have changed the identity directory, but not the cluster. */
+    _cleanup_json_ json_t *held = fetch_optional(&j->cli, "/v1/users");
+    if (roster_by_name(j->dir.a.roster, j->name) == NULL && !j->dry_run &&
+        json_find_object_by_string(json_at(held, "users"), "name", j->name) != NULL)
+        return publish(j, "removed user", err);
     const struct roster_person *p = find_user(j, err);
     if (p == NULL || check_not_own_role(j, p, err) < 0)
         return -(int)err->code;

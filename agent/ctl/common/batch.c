@@ -1,5 +1,6 @@
 #include "agent/ctl/common/batch.h"
 
+#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/wait_loop.h"
 #include "proto/batch_limits.h"
@@ -63,21 +64,32 @@ static json_t *take_steps(const json_t *steps, size_t first, size_t max)
     return taken;
 }
 
+/* The source of a policy version is not signed, and stands beside the members of its envelope. */
+static char *attach_sources(const char *signed_list, const json_t *steps)
+{
+    _cleanup_json_ json_t *envelopes = json_loads(signed_list, 0, NULL);
+    JSON_EACH_AT (i, step, steps)
+        json_object_set(json_array_get(envelopes, i), "source", json_at(step, "source"));
+    return json_dumps(envelopes, JSON_COMPACT);
+}
+
 static int post_together(const struct cli *cli, const struct signer *signer, const json_t *steps,
                          struct err *err)
 {
     _cleanup_json_ json_t *response = NULL;
     _cleanup_(freep) char *envelopes = NULL;
     json_t *first = json_array_get(steps, 0);
-    if (json_array_size(steps) == 1) {
+    if (json_array_size(steps) == 1 && json_at(first, "source") == NULL) {
         if (sign_post_for(cli, signer, number_at(first, "needed_ms"),
                           json_incref(json_at(first, "command")), text_of(first, "route"),
                           &response, err) < 0)
             return -(int)err->code;
         return json_object_set(first, "response", response);
     }
-    if (sign_seal_batch(signer, steps, &envelopes, err) < 0 ||
-        sign_post_signed_command(cli, BATCH_ROUTE, envelopes, &response, err) < 0)
+    if (sign_seal_batch(signer, steps, &envelopes, err) < 0)
+        return -(int)err->code;
+    _cleanup_(freep) char *body = attach_sources(envelopes, steps);
+    if (sign_post_signed_command(cli, BATCH_ROUTE, body, &response, err) < 0)
         return -(int)err->code;
     JSON_EACH_AT (i, request, json_at(response, "requests"))
         json_object_set(json_array_get(steps, i), "request", request);
@@ -101,6 +113,21 @@ int batch_post(const struct cli *cli, const struct signer *signer, const json_t 
         sent += json_array_size(part);
     }
     return 0;
+}
+
+int batch_post_changes(const struct cli *cli, const struct signer *signer, const json_t *steps,
+                       struct err *err)
+{
+    _cleanup_json_ json_t *changes = json_array();
+    JSON_EACH (step, steps) {
+        int rc = command_preview(cli, signer, json_at(step, "command"), err);
+        if (rc < 0)
+            return rc;
+        if (rc > 0)
+            json_array_append(changes, step);
+    }
+    int rc = batch_post(cli, signer, changes, err);
+    return rc < 0 ? rc : json_array_size(changes) > 0;
 }
 
 static bool has_plan(const json_t *response, const void *arg _unused_)

@@ -1,6 +1,5 @@
 /* skein host tag and skein vm tag: list, set and remove the tags of hosts and VMs. */
 #include "agent/ctl/common/batch.h"
-#include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/storage_needs.h"
@@ -184,21 +183,13 @@ static int send_changes(const struct cli *cli, const struct tag_args *a, json_t 
                         struct err *err)
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
-    _cleanup_json_ json_t *all = json_array(), *changing = json_array();
+    _cleanup_json_ json_t *steps = json_array();
     if (sign_open(cli, &a->sign, &signer, err) < 0)
         return -(int)err->code;
-    batch_add_values(all, values);
-    JSON_EACH (step, all) {
+    batch_add_values(steps, values);
+    JSON_EACH (step, steps)
         force_prepare_step(cli, step, a->force);
-        int rc = command_preview(cli, signer, json_at(step, "command"), err);
-        if (rc < 0)
-            return rc;
-        if (rc > 0)
-            json_array_append(changing, step);
-    }
-    if (batch_post(cli, signer, changing, err) < 0)
-        return -(int)err->code;
-    return json_array_size(changing) > 0;
+    return batch_post_changes(cli, signer, steps, err);
 }
 
 static int change_tags(const struct cli *cli, const struct tag_args *a, const json_t *rows,

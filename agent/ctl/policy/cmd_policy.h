@@ -55,6 +55,10 @@ int policy_params_take(const struct cli *cli, struct policy_params *p);
 /* Make the owned source one that carries them. */
 int policy_params_write(const struct policy_params *p, char **source, size_t *len, struct err *err);
 
+/* Does the work of skein policy auto, and signs the steps (batch.h) with it. Prints no result. */
+int policy_automate_in_batch(const struct cli *cli, const struct sign_args *sign, const char *name,
+                             struct policy_params *params, json_t *steps, struct err *err);
+
 /* What is signed of a policy. */
 struct policy_version {
     char *name, *source; /* owned; the name that it gives itself, by which the cluster knows it */

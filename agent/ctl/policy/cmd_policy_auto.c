@@ -55,6 +55,7 @@ struct auto_args {
     struct policy_params typed; /* the --param values as typed */
     struct policy_params *params;
     bool upgrade, reset, emergencies;
+    json_t *steps; /* of another command, which are signed with the order; or NULL */
 };
 
 /* Returns the version that switching the policy on would use: "active", "shadow" or "retired". */
@@ -260,9 +261,10 @@ static bool is_running(const json_t *record, const struct policy_version *v)
            (v->name == NULL || json_path_equals(record, "active.digest", v->digest));
 }
 
-/* Sends a command that also activates the version v, if that is new. Takes command. */
+/* Sends a command that also activates the version v, if that is new. Unless `steps` is NULL, the
+ * command ends that batch, and *ret is not set. Takes command. */
 static int send_whole(const struct cli *cli, const struct signer *signer, const json_t *record,
-                      const struct policy_version *v, json_t *command, json_t **ret,
+                      const struct policy_version *v, json_t *steps, json_t *command, json_t **ret,
                       struct err *err)
 {
     bool is_new = v->name != NULL && !json_path_equals(record, "active.digest", v->digest);
@@ -277,8 +279,12 @@ static int send_whole(const struct cli *cli, const struct signer *signer, const 
         json_put_flag(command, "activate", true);
     else if (is_new)
         json_put_string(command, "digest", v->digest);
-    int rc = command_post_with_source(cli, signer, command, source,
-                                      is_order ? "/v1/orders" : "/v1/policies", ret, err);
+    const char *route = is_order ? "/v1/orders" : "/v1/policies";
+    if (steps != NULL) {
+        json_object_set(batch_add(steps, route, command), "source", source);
+        return batch_post_changes(cli, signer, steps, err);
+    }
+    int rc = command_post_with_source(cli, signer, command, source, route, ret, err);
     if (rc == 0 && is_new && cli->format != CLI_JSON)
         printf("%s %.12s is active\n", v->name, v->digest);
     return rc;
@@ -310,9 +316,9 @@ static json_t *find_limits(const json_t *orders, const json_t *record, const cha
     return kept;
 }
 
-static int make_automatic(const struct cli *cli, const struct auto_args *args, struct err *err)
+static int make_automatic(const struct cli *cli, const char *name, const struct auto_args *args,
+                          struct err *err)
 {
-    const char *name = cli->operands[0];
     _cleanup_json_ json_t *record = NULL, *doc = NULL, *command = NULL, *answer = NULL;
     _cleanup_(policy_version_done) struct policy_version v = {0};
     _cleanup_(sign_closep) struct signer *signer = NULL;
@@ -336,11 +342,12 @@ static int make_automatic(const struct cli *cli, const struct auto_args *args, s
     if ((rc = set_limits(cli, args, limits, &v, command, err)) < 0 ||
         (rc = sign_open(cli, &args->sign, &signer, err)) < 0)
         return rc;
-    if (cluster_is_upgrading(cli))
-        rc = automate_in_steps(cli, signer, record, &v, json_deep_copy(command), &answer, err);
+    json_t *order = json_deep_copy(command);
+    if (args->steps == NULL && cluster_is_upgrading(cli))
+        rc = automate_in_steps(cli, signer, record, &v, order, &answer, err);
     else
-        rc = send_whole(cli, signer, record, &v, json_deep_copy(command), &answer, err);
-    if (rc < 0)
+        rc = send_whole(cli, signer, record, &v, args->steps, order, &answer, err);
+    if (rc < 0 || args->steps != NULL) /* the other command reports the result */
         return rc;
     bool is_new_order = json_path_is_true(answer, "changed");
     bool changed = is_new_order || !is_running(record, &v);
@@ -358,6 +365,13 @@ static int make_automatic(const struct cli *cli, const struct auto_args *args, s
     }
     warn_if_none_sleeps(cli, name);
     return 0;
+}
+
+int policy_automate_in_batch(const struct cli *cli, const struct sign_args *sign, const char *name,
+                             struct policy_params *params, json_t *steps, struct err *err)
+{
+    const struct auto_args args = {.sign = *sign, .params = params, .steps = steps};
+    return make_automatic(cli, name, &args, err);
 }
 
 CLI_COMMAND(
@@ -397,7 +411,7 @@ CLI_COMMAND(
                               "order add --lifetime");
     if ((rc = policy_params_take(cli, &params)) != 0 || (rc = sign_check(cli, &args.sign)) != 0)
         return rc;
-    return make_automatic(cli, &args, err) < 0 ? cli_failed(err) : 0;
+    return make_automatic(cli, cli->operands[0], &args, err) < 0 ? cli_failed(err) : 0;
 }
 
 /* ---- manual ---- */
@@ -465,7 +479,7 @@ static int make_manual(const struct cli *cli, const struct auto_args *args,
         rc = make_manual_in_steps(cli, signer, record, v, ending, err);
     else
         rc = send_whole(
-            cli, signer, record, v,
+            cli, signer, record, v, NULL,
             json_pack("{s:s, s:s, s:s}", "type", "policy-switch", "policy", name, "to", "manual"),
             &answer, err);
     if (rc < 0)

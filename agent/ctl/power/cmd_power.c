@@ -141,11 +141,6 @@ static int plan_disabling(const struct steps *s, const struct disable_args *a, j
     return 0;
 }
 
-static json_t *make_removal(const char *key)
-{
-    return json_pack("{s:s, s:{s:n}}", "type", "config-set", "values", key);
-}
-
 /* Returns the steps that end power saving with one signature. */
 static json_t *list_switches(const json_t *changes)
 {
@@ -154,8 +149,12 @@ static json_t *list_switches(const json_t *changes)
         batch_add(
             steps, "/v1/policies",
             json_pack("{s:s, s:s, s:s}", "type", "policy-switch", "policy", name, "to", "off"));
+    _cleanup_json_ json_t *values = json_object();
     if (json_path_is_true(changes, "reset_estimate"))
-        batch_add(steps, "/v1/config", make_removal(ENERGY_ESTIMATE_KEY));
+        json_object_set_new(values, ENERGY_ESTIMATE_KEY, json_null());
+    if (json_path_is_true(changes, "reset_voters")) /* the leader adds voters as hosts wake */
+        json_object_set_new(values, "raft.wanted", json_null());
+    batch_add_values(steps, values);
     return steps;
 }
 
@@ -171,8 +170,6 @@ static json_t *list_commands(const json_t *changes)
     JSON_EACH (host, json_at(changes, "restore"))
         json_array_append_new(commands,
                               json_pack("{s:s, s:[O]}", "type", "restore", "hosts", host));
-    if (json_path_is_true(changes, "reset_voters"))
-        json_array_append_new(commands, make_removal("raft.wanted"));
     return commands;
 }
 
@@ -197,7 +194,7 @@ static int disable(const struct steps *s, const json_t *changes, struct err *err
     JSON_EACH (host, json_at(changes, "restore"))
         if (!steps_run(s, cmd_restore, json_pack("[s, s, O]", "restore", "--wait", host)))
             return err_set(err, ERR_UNAVAILABLE, "cannot restore %s", json_string_value(host));
-    return json_path_is_true(changes, "reset_voters") ? steps_unset(s, "raft.wanted", err) : 0;
+    return 0;
 }
 
 static CLI_COMMAND(

@@ -1,8 +1,8 @@
 /* skein power enable: the voters, the wake tests and the policy, in one command. */
 #include <math.h>
 
+#include "agent/ctl/common/batch.h"
 #include "agent/ctl/common/declare.h"
-#include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/saving.h"
 #include "agent/ctl/common/storage_needs.h"
@@ -15,7 +15,6 @@
 #include "agent/ctl/power/replacements.h"
 #include "agent/ctl/power/wake_tests.h"
 #include "agent/ctl/setup/fleet.h"
-#include "planner/core/standby_bound.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
@@ -49,8 +48,17 @@ static void add_setting(struct enabling *e, const char *name, const char *value)
         json_array_append_new(e->settings, json_sprintf("%s=%s", name, value));
 }
 
-/* Checks the parameters now, because the policy is activated only after hours of tests. Returns the
- * exit status. */
+/* Returns the exit status. *ret borrows its texts from e. */
+static int read_params(const struct enabling *e, struct policy_params *ret)
+{
+    if (json_array_size(e->settings) > CLI_MANY_MAX)
+        return cli_usage(e->steps.cli, "too many parameters");
+    JSON_EACH_AT (i, setting, e->settings)
+        ret->texts[i] = json_string_value(setting);
+    return policy_params_take(e->steps.cli, ret);
+}
+
+/* Checks the parameters, on which the proposal depends. Returns the exit status. */
 static int prepare_policy(struct enabling *e, const struct enable_args *a, struct err *err)
 {
     _cleanup_json_ json_t *record = NULL;
@@ -58,17 +66,12 @@ static int prepare_policy(struct enabling *e, const struct enable_args *a, struc
     _cleanup_(policy_version_done) struct policy_version version = {0};
     if (order_limits_record(e->steps.cli, POWER_POLICY, &record, err) < 0)
         return cli_failed(err);
-    e->is_automatic = json_path_equals(record, "mode", "auto");
     for (const char *const *text = a->typed.texts; *text != NULL; text++)
         json_array_append_new(e->settings, json_string(*text));
     add_setting(e, "from", a->from);
     add_setting(e, "to", a->to);
     add_setting(e, "zone", a->zone);
-    if (json_array_size(e->settings) > CLI_MANY_MAX)
-        return cli_usage(e->steps.cli, "too many parameters");
-    JSON_EACH_AT (i, setting, e->settings)
-        params.texts[i] = json_string_value(setting);
-    if (policy_params_take(e->steps.cli, &params) != 0)
+    if (read_params(e, &params) != 0)
         return 2;
     if (order_limits_version(record, POWER_POLICY, &params, &version, err) < 0)
         return cli_failed(err);
@@ -163,88 +166,49 @@ static int watch_voters(struct wait_loop *loop, struct err *err)
     return loop->elapsed - w->unready_at >= REPORTS_MS ? WAIT_DONE : WAIT_PENDING;
 }
 
-/* One command stores the rule for local disks, the number of voters and their tags. */
-static int store_settings(const struct enabling *e, struct err *err)
+/* One signature covers the rule for local disks, the voters, the estimate and the policy. The
+ * policy puts no host into standby before its wake test, so the tests can follow. */
+static int switch_on(const struct enabling *e, struct err *err)
 {
-    _cleanup_json_ json_t *response = NULL;
-    const json_t *command = json_at(e->proposal, "settings_command");
+    _cleanup_(policy_params_done) struct policy_params params = {0};
+    _cleanup_json_ json_t *steps = json_array(), *values = json_object();
+    if (read_params(e, &params) != 0)
+        return err_set(err, ERR_INVALID, "the policy's parameters are not valid");
+    json_object_update(values, json_at(e->proposal, "settings_command.values"));
+    /* The morning summary compares each night with the estimate. */
+    double kwh = json_number_value(json_at(e->night, "kwh"));
+    if (kwh > 0 && !json_path_is_true(e->proposal, "lacks_bmcs"))
+        json_object_set_new(values, ENERGY_ESTIMATE_KEY, json_sprintf("%.2f", kwh));
+    batch_add_values(steps, values);
+    storage_warn_if_copies_are_allowed(values);
+
     struct sign_args sign = e->steps.sign;
     sign.yes = true;
-    if (!json_is_object(command))
-        return 0;
-    if (sign_command(e->steps.cli, &sign, json_deep_copy(command), "/v1/config", &response, err) <
-        0)
-        return err_wrap(err, "cannot change the settings");
-    storage_warn_if_copies_are_allowed(json_at(command, "values"));
-    if (!changes_voters(e))
-        return 0;
-    steps_print(&e->steps, "==> Changing to %d voters\n", count_voters(e));
-    struct voters_watch watch = {.enabling = e};
-    return wait_run(&(struct wait_loop){.arg = &watch}, watch_voters, err);
+    steps_print(&e->steps, "==> Making " POWER_POLICY " automatic\n");
+    return policy_automate_in_batch(e->steps.cli, &sign, POWER_POLICY, &params, steps, err);
 }
 
-/* mode is "auto" or "manual". */
-static bool set_policy(const struct enabling *e, const char *mode)
-{
-    struct steps lasting = e->steps;
-    json_t *words = json_pack("[s, s, s]", "policy", mode, POWER_POLICY);
-    JSON_EACH (setting, e->settings)
-        json_array_append_new(words, json_sprintf("--param=%s", json_string_value(setting)));
-    lasting.sign.lifetime = NULL;
-    return steps_run(&lasting, cmd_policy, words);
-}
-
-/* The leader lets a voter sleep, even for a test, only once the policy has the parameter. */
 static int test_hosts(const struct enabling *e, json_t *result, struct err *err)
 {
     _cleanup_json_ json_t *renewed = NULL;
-    if (text_at(e->proposal, "sleeping_voter") == NULL)
-        return wake_tests_run(&e->steps, NULL, result, err);
-    /* Among equal hosts, the leader may have kept other voters than the proposal has. */
-    if (changes_voters(e) && post_request(e, &renewed, err) < 0)
-        return -(int)err->code;
+    if (changes_voters(e)) {
+        steps_print(&e->steps, "==> Changing to %d voters\n", count_voters(e));
+        struct voters_watch watch = {.enabling = e};
+        if (wait_run(&(struct wait_loop){.arg = &watch}, watch_voters, err) < 0)
+            return -(int)err->code;
+        /* Among equal hosts, the leader may have kept other voters than the proposal has. */
+        if (text_at(e->proposal, "sleeping_voter") != NULL && post_request(e, &renewed, err) < 0)
+            return -(int)err->code;
+    }
     const char *voter = text_at(renewed != NULL ? renewed : e->proposal, "sleeping_voter");
-    if (!set_policy(e, e->is_automatic ? "auto" : "manual"))
-        return err_set(err, ERR_UNAVAILABLE, "cannot set the parameters of the policy");
     return wake_tests_run(&e->steps, voter, result, err);
-}
-
-static int make_policy_automatic(const struct enabling *e, struct err *err)
-{
-    steps_print(&e->steps, "==> Making " POWER_POLICY " automatic\n");
-    return set_policy(e, "auto")
-               ? 0
-               : err_set(err, ERR_UNAVAILABLE, "cannot make the policy automatic");
-}
-
-/* The morning summary compares each night with it. */
-static void store_estimate(const struct enabling *e)
-{
-    double kwh = json_number_value(json_at(e->night, "kwh"));
-    if (kwh <= 0 || json_path_is_true(e->proposal, "lacks_bmcs"))
-        return;
-    if (!steps_run(&e->steps, cmd_config,
-                   json_pack("[s, s, s, o]", "config", "set", ENERGY_ESTIMATE_KEY,
-                             json_sprintf("%.2f", kwh))))
-        fputs("warning: the summary will not compare the saving with this estimate\n", stderr);
-}
-
-static bool has_tested_host(const struct enabling *e, const json_t *result)
-{
-    if (json_array_size(json_at(result, "passed")) > 0 ||
-        json_path_is_true(e->proposal, "has_tested_host"))
-        return true;
-    /* Skein itself may have repeated a test since the proposal. */
-    _cleanup_(model_freep) struct model *m = standby_fetch_cluster_snapshot(e->steps.cli);
-    for (int i = 0; m != NULL && i < m->n_hosts; i++)
-        if (standby_find_obstacle(&m->hosts[i]) == STANDBY_POSSIBLE)
-            return true;
-    return false;
 }
 
 static int apply(const struct enabling *e, json_t *result, struct err *err)
 {
     steps_print(&e->steps, "\n");
+    if (cluster_is_upgrading(e->steps.cli))
+        return err_set(err, ERR_CONFLICT, "finish the cluster's upgrade first; try: skein status");
     if (text_at(e->proposal, "obstacle") != NULL)
         return err_set(err, ERR_CONFLICT, "%s", text_at(e->proposal, "obstacle"));
     _cleanup_json_ json_t *sleepers = json_array();
@@ -255,16 +219,21 @@ static int apply(const struct enabling *e, json_t *result, struct err *err)
     if (power_issuer_hand_over(&e->steps, text_at(e->proposal, "issuer"),
                                text_at(e->proposal, "new_issuer"), err) < 0)
         return -(int)err->code;
-    if (store_settings(e, err) < 0 || test_hosts(e, result, err) < 0)
+    if (switch_on(e, err) < 0)
+        return -(int)err->code;
+    json_put_flag(result, "enabled", true);
+    if (test_hosts(e, result, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) char *failed = json_join(json_at(result, "failed"), ", ");
-    if (!has_tested_host(e, result))
-        return err_set(err, ERR_CONFLICT,
-                       "no host has passed its wake test; try: skein power status");
-    if (make_policy_automatic(e, err) < 0)
+    bool has_tested_host = json_array_size(json_at(result, "passed")) > 0 ||
+                           json_path_is_true(e->proposal, "has_tested_host");
+    _cleanup_json_ json_t *renewed = NULL; /* Skein itself may have repeated a test meanwhile */
+    if (!has_tested_host && post_request(e, &renewed, err) < 0)
         return -(int)err->code;
-    store_estimate(e);
-    json_put_flag(result, "enabled", true);
+    if (!has_tested_host && !json_path_is_true(renewed, "has_tested_host"))
+        return err_set(
+            err, ERR_CONFLICT,
+            "no host has passed its wake test, so all stay awake; try: skein power status");
     steps_print(&e->steps, "\nPower saving is on. To follow it, run: skein power status\n");
     if (failed[0] != '\0')
         return err_set(err, ERR_CONFLICT,
@@ -323,8 +292,8 @@ CLI_COMMAND(
     "usage: skein power enable [--dry-run] [--from TIME] [--to TIME] [--zone ZONE] [OPTION]...\n\n"
     "Switch power saving on. The command shows the expected saving and the changes, and asks "
     "once.\n"
-    "It then tests that each spare host powers off and returns, and makes the policy\n"
-    "night_consolidation automatic. VMs keep running. Requires the admin role.\n\n"
+    "It then makes the policy night_consolidation automatic, and tests that each spare host\n"
+    "powers off and returns. VMs keep running. Requires the admin role.\n\n"
     "In a cluster of three hosts, one host sleeps, and wakes if another fails. The command sets\n"
     "the parameter reserve=standby for that, which also lets a larger cluster spare one more "
     "host.\n"

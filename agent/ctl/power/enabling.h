@@ -12,9 +12,8 @@ struct enabling {
     json_t *proposal; /* the leader's response */
     json_t *settings; /* the NAME=VALUE texts to pass to the policy */
     struct model *model;
-    bool is_automatic; /* the policy already is */
-    json_t *night;     /* from estimate_night(); NULL if that has failed */
-    json_t *week;      /* from estimate_week(); likewise */
+    json_t *night; /* from estimate_night(); NULL if that has failed */
+    json_t *week;  /* from estimate_week(); likewise */
     struct energy_price price;
     json_t *replaced; /* {HOST in standby: the preferred host that should sleep in its place} */
 };

@@ -244,11 +244,9 @@ static struct steps make_steps(const struct removal *r)
 static int wake(const struct removal *r, struct err *err)
 {
     const struct steps s = make_steps(r);
-    if (!steps_run(&s, cmd_host_wake, json_pack("[s, s, s]", "wake", r->host, "--wait")))
-        return err_set(
-            err, ERR_UNAVAILABLE,
-            "%s did not wake and was not removed; to remove it while it is off, use --force",
-            r->host);
+    _cleanup_json_ json_t *hosts = json_pack("[s]", r->host);
+    if (steps_wake(&s, hosts, err) < 0)
+        return err_wrap(err, "%s was not removed (--force removes it while it is off)", r->host);
     return 0;
 }
 
@@ -340,7 +338,8 @@ static int order(const struct removal *r, const char *type, struct err *err)
 
 static int try_maintenance(struct wait_loop *loop, struct err *err)
 {
-    return order(loop->arg, "maintenance", err);
+    int rc = order(loop->arg, "maintenance", err);
+    return rc == -ERR_EXISTS ? WAIT_DONE : rc; /* an interrupted removal has begun it */
 }
 
 /* Repeats the order while the cluster has no leader. */

@@ -7,6 +7,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/output.h"
+#include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/vm_connections.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/show/text.h"
@@ -17,6 +18,7 @@
 #include "proto/base/clock.h"
 #include "proto/base/fd.h"
 #include "proto/base/shell.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 #define HOSTS_MAX 8
@@ -112,15 +114,13 @@ static void add_usual_ways(struct programme *p, bool postcopy)
     p->halves = true;
 }
 
-static int check_host(const json_t *hosts, const char *name, const json_t *vm, struct err *err)
+static int check_host(const struct cli *cli, const char *name, const json_t *vm, struct err *err)
 {
     if (strcmp(name, text_or(vm, "host", "")) == 0)
         return err_set(err, ERR_CONFLICT,
                        "%s already runs on %s; specify other hosts as destinations",
                        text_or(vm, "name", "?"), name);
-    if (json_find_object_by_string(hosts, "name", name) != NULL)
-        return 0;
-    return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein host list", name);
+    return subject_check_host_exists(cli, name, err);
 }
 
 /* A host that is not up lets the VM go, and does not take it back. */
@@ -149,7 +149,7 @@ static int programme_fit(const struct cli *cli, struct programme *p, const json_
         check_home(json_object_get(list, "hosts"), vm, err) < 0)
         return -(int)err->code;
     for (size_t i = 0; i < p->n_hosts; i++)
-        if (check_host(json_object_get(list, "hosts"), p->hosts[i], vm, err) < 0)
+        if (check_host(cli, p->hosts[i], vm, err) < 0)
             return -(int)err->code;
     for (size_t i = 0; i < p->n_ways; i++)
         if (migrate_is_postcopy(p->ways[i].mode) && !postcopy)
@@ -350,19 +350,32 @@ static int tune(const struct tuning *t, const struct programme *p, FILE *page, s
 static int run(const struct cli *cli, const struct tune_args *a, struct programme *p,
                struct err *err)
 {
+    _cleanup_(freep) char *reason = NULL;
     _cleanup_(sign_closep) struct signer *asker = NULL, *approver = NULL;
     _cleanup_json_ json_t *vms = NULL;
     _cleanup_(fclosep) FILE *page = NULL;
     const json_t *vm = NULL;
     if (cli_call(cli, "/v1/vms", NULL, &vms, err) < 0 ||
-        vm_find(json_object_get(vms, "vms"), cli->operands[0], &vm, err) < 0 ||
-        programme_fit(cli, p, vm, err) < 0)
+        vm_find(json_object_get(vms, "vms"), cli->operands[0], &vm, err) < 0)
+        return -(int)err->code;
+    /* A command that was killed may have left the VM on one of the destinations. */
+    bool is_away = texts_contain_n(p->hosts, p->n_hosts, text_of(vm, "host"));
+    _cleanup_json_ json_t *unfinished = is_away ? trial_find_unfinished(cli, vm) : NULL;
+    if (unfinished != NULL) {
+        text_print_line(stderr, "an interrupted trial has left the VM on %s; it returns first",
+                        text_of(vm, "host"));
+        json_object_set(json_unconst(vm), "host", json_at(unfinished, "host"));
+    }
+    if (programme_fit(cli, p, vm, err) < 0)
         return -(int)err->code;
     scale_default_times(a, vm, p);
     forecast(a->dry_run ? stdout : stderr, p, vm);
     if (a->dry_run)
         return 0;
-    if (sign_open(cli, &a->sign, &asker, err) < 0 ||
+    struct sign_args sign = a->sign;
+    sign.reason = reason = xasprintf(TRIAL_REASON "%s%s", text_of(vm, "host"),
+                                     sign.reason != NULL ? ": " : "", or_empty(sign.reason));
+    if (sign_open(cli, &sign, &asker, err) < 0 ||
         (a->approver.key != NULL && sign_open(cli, &a->approver, &approver, err) < 0))
         return -(int)err->code;
     if (!a->sign.yes && !confirm("start the trials?"))
@@ -379,6 +392,8 @@ static int run(const struct cli *cli, const struct tune_args *a, struct programm
                              .listed = vm,
                              .interrupted = &interrupted,
                              .until = clock_mono() + p->for_s * 1000};
+    if (unfinished != NULL && trial_go_home(&t, unfinished, &p->ways[0], err) < 0)
+        return -(int)err->code;
     return tune(&t, p, page, err);
 }
 

@@ -234,33 +234,11 @@ static void note_result(const struct trip *trip, json_t *trial)
     json_object_set_new(trial, "throttle_max_pct", json_integer(trip->throttle_max));
 }
 
-static int try_to_ask(struct wait_loop *loop, struct err *err)
-{
-    struct trip *trip = loop->arg;
-    int rc = ask_move(trip, err);
-    if (rc < 0 && tuning_over(trip->t) != NULL)
-        return WAIT_FAILED;
-    loop->interval *= 2; /* every attempt is a signed request in the audit log */
-    return rc < 0 ? rc : WAIT_DONE;
-}
-
-/* For a moment after a move, the planner has the VM on both hosts, or on neither. */
-static int ask_out(struct trip *trip, struct err *err)
-{
-    struct wait_loop loop = {.arg = trip,
-                             .limit = SEEN_WITHIN_MS,
-                             .interval = LOOK_MS,
-                             .retried = WAIT_CODE(ERR_CONFLICT) | WAIT_CODE(ERR_NOT_FOUND) |
-                                        WAIT_CODE(ERR_STALE) | WAIT_CODE(ERR_UNAVAILABLE) |
-                                        WAIT_CODE(ERR_NOT_LEADER)};
-    return wait_run(&loop, try_to_ask, err);
-}
-
 int trial_run(const struct tuning *t, const char *to, const struct migration_choice *how,
               json_t *trial, struct err *err)
 {
     _cleanup_(trip_done) struct trip trip = {.t = t, .to = to, .how = how, .outward = true};
-    int rc = ask_out(&trip, err);
+    int rc = ask_move(&trip, err);
     if (rc < 0) {
         json_object_set_new(trial, "state", json_string("REFUSED"));
         json_object_set_new(trial, "message", json_string(err->msg));
@@ -382,6 +360,25 @@ static int step_home(struct wait_loop *loop, struct err *err)
         text_print_line(stderr, "  not migrated back yet: %s", w->failure.msg);
     loop->interval = w->rc < 1 && w->rc != -ERR_CANCELLED ? HOME_AGAIN_MS : WAIT_SHORT_INTERVAL_MS;
     return WAIT_PENDING;
+}
+
+json_t *trial_find_unfinished(const struct cli *cli, const json_t *vm)
+{
+    _cleanup_json_ json_t *history = NULL, *plan = NULL;
+    struct err ignored;
+    json_t *last = NULL;
+    cli_http_get_json(cli, &history, &ignored, "/v1/timeline?vm=%s", text_of(vm, "uuid"));
+    JSON_EACH (record, json_at(history, "records"))
+        if (json_path_equals(record, "event", "migrate") &&
+            json_path_equals(record, "state", "SUCCEEDED"))
+            last = record;
+    _cleanup_(freep) char *mark = xasprintf(TRIAL_REASON, text_of(last, "host"));
+    if (!json_path_equals(last, "to", text_of(vm, "host")) ||
+        strstr(text_of(last, "reason"), mark) == NULL)
+        return NULL;
+    cli_http_get_json(cli, &plan, &ignored, "/v1/plans/%s", text_of(last, "plan"));
+    json_object_set(last, "digest", json_at(plan, "digest"));
+    return json_incref(last);
 }
 
 int trial_go_home(const struct tuning *t, const json_t *trial, const struct migration_choice *how,

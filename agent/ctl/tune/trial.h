@@ -11,6 +11,9 @@
 #include "agent/ctl/common/sign.h"
 #include "planner/core/model/migration.h"
 
+/* Begins the reason of each request, with the VM's home. */
+#define TRIAL_REASON "vm tune (home %s)"
+
 struct tuning { /* everything is borrowed */
     const struct cli *cli;
     const struct signer *asker, *approver; /* approver NULL: the asker where that may; or others */
@@ -31,6 +34,9 @@ const char *tuning_over(const struct tuning *t);
  * the VM may be away. */
 int trial_run(const struct tuning *t, const char *to, const struct migration_choice *how,
               json_t *trial, struct err *err);
+
+/* Returns the trial from which the VM has not returned, with its home as "host", or NULL. */
+json_t *trial_find_unfinished(const struct cli *cli, const json_t *vm);
 
 /* Returns when the VM runs at home, whatever came of the trial, which was made by how. No signal
  * stops it. An error says where the VM is, and the command that fetches it. */

@@ -1,12 +1,16 @@
 """Kills a skein command after each of its requests in turn, and checks that its change is whole or absent.
+A command with steps outside the replicated log must instead leave a harmless state, and finish when it is repeated.
 
-usage: interrupt.py SKEIN SOCKET KEY changes      The cluster has hv1 to hv3, and vm0 to vm5. Three VMs run.
+usage: interrupt.py SKEIN SOCKET KEY changes      The cluster has hv1 to hv4, and vm0 to vm5. Three VMs run.
        interrupt.py SKEIN SOCKET KEY restore      The same cluster, after the changes.
+       interrupt.py SKEIN SOCKET KEY steps DIRECTORY   The same cluster, in which the key may now approve its own plans.
        interrupt.py SKEIN SOCKET KEY wake         Several hosts are in standby, and the key may approve its own plans.
        interrupt.py SKEIN SOCKET KEY drain HOST   The host has two shut-off VMs.
        interrupt.py SKEIN SOCKET KEY handover USER DIRECTORY
 """
+import collections
 import http.client
+import itertools
 import json
 import os
 import random
@@ -16,11 +20,12 @@ import subprocess
 import sys
 import tempfile
 import time
-from typing import Any, Callable, NamedTuple
+from typing import Any, Callable, NamedTuple, Optional
 
 SKEIN, SOCKET, KEY, SUBJECT, *OPERANDS = sys.argv[1:]
 RUNNING = ["vm0", "vm1", "vm2"]
 MANY_KEYS = [f"key{i}" for i in range(40)]  # on all running VMs, more than one command holds
+QUESTIONS = ("/check", "/compare", "/preview", "/previews")  # the POST routes that change nothing
 ESTIMATE_KEY = "energy.estimate_kwh"
 NEW_UUID = "00000000-0000-4000-8000-000000000099"
 NEW_VM = f"""<domain type='kvm'><name>new</name><uuid>{NEW_UUID}</uuid><memory unit='MiB'>64</memory>
@@ -58,21 +63,27 @@ def get(path: str) -> Any:
     return json.loads(content)
 
 
-def relay(client: socket.socket, answers: bool) -> int:
-    """Passes one request on, and returns its number of signatures."""
+Judge = Callable[[str, str, bytes], str]  # method, path, body -> "answer", "kill before" or "kill after"
+
+
+def relay(client: socket.socket, judge: Judge) -> tuple[bool, int]:
+    """Passes one request on. Returns whether it was answered, and its number of signatures."""
     with client.makefile("rb") as request:
         method, path, _ = request.readline().decode().split()
         headers = http.client.parse_headers(request)
         body = request.read(int(headers.get("Content-Length", "0")))
+    verdict = judge(method, path, body)
+    if verdict == "kill before":
+        return False, 0
     status, content = forward(method, path, body)
-    if answers:
+    if verdict == "answer":
         head = f"HTTP/1.1 {status} -\r\nConnection: close\r\nContent-Length: {len(content)}\r\n\r\n"
         client.sendall(head.encode() + content)
-    return len(set(re.findall(rb'"signature": ?"([^"]+)"', body)))
+    return verdict == "answer", len(set(re.findall(rb'"signature": ?"([^"]+)"', body)))
 
 
-def run(words: list[str], last: int) -> tuple[bool, int]:
-    """Lets the agent serve `last` requests. Returns whether the command has ended, and its signatures."""
+def run_judged(words: list[str], judge: Judge, is_done: Callable[[], bool] = lambda: False) -> tuple[bool, int]:
+    """Returns whether the command has ended by itself, and its signatures."""
     with tempfile.TemporaryDirectory() as directory, socket.socket(socket.AF_UNIX) as listener:
         listener.bind(f"{directory}/socket")
         listener.listen()
@@ -80,20 +91,26 @@ def run(words: list[str], last: int) -> tuple[bool, int]:
         environment = {**os.environ, "SKEIN_SOCKET": f"{directory}/socket", "SKEIN_KEY": KEY}
         null = subprocess.DEVNULL
         with subprocess.Popen([SKEIN, *words], env=environment, stdin=null, stdout=null) as command:
-            requests = signatures = 0
+            signatures = 0
             while command.poll() is None:
                 try:
                     client, _ = listener.accept()
                 except TimeoutError:
                     continue
                 with client:
-                    requests += 1
-                    signatures += relay(client, requests < last)
-                    if requests == last:
+                    is_answered, n_signatures = relay(client, judge)
+                    signatures += n_signatures
+                    if not is_answered:
                         command.kill()
                         return False, signatures
-            assert command.returncode == 0, words
+            assert command.returncode == 0 or is_done(), words
             return True, signatures
+
+
+def run(words: list[str], last: int) -> tuple[bool, int]:
+    """Lets the agent serve `last` requests."""
+    requests = itertools.count(1)
+    return run_judged(words, lambda *_: "answer" if next(requests) < last else "kill after")
 
 
 def run_whole(*words: str) -> None:
@@ -119,6 +136,33 @@ def interrupt(change: Change) -> None:
         assert not has_ended or any(change.parts()), f"{change.words} has no effect"
     assert all(parts), f"after request {last}, {change.words} is applied in part: {parts}"
     print(f"whole after request {last}: {' '.join(change.words[:2])}")
+
+
+def has_running_plan() -> bool:
+    return any(plan["state"] in ("APPROVED", "ONGOING") for plan in get("/v1/plans")["plans"])
+
+
+def resume(words: list[str], is_harmless: Callable[[], bool], is_done: Callable[[], bool] = lambda: False) -> None:
+    """Repeats the command until it ends. Kills it once before and once after each kind of change that it sends.
+
+    The command may refuse a repetition once is_done() holds.
+    """
+    seen: collections.Counter[tuple[str, ...]] = collections.Counter()
+
+    def judge(method: str, path: str, body: bytes) -> str:
+        if method == "GET" or path.endswith(QUESTIONS):
+            return "answer"
+        kind = (re.sub("[0-9a-f]{12}", "ID", path), *re.findall(r'"type": ?"([^"]+)"', body.decode()))
+        seen[kind] += 1
+        if seen[kind] > 2:
+            return "answer"
+        print(f"{' '.join(words[:2])} is killed {'before' if seen[kind] == 1 else 'after'} {kind}", flush=True)
+        return "kill before" if seen[kind] == 1 else "kill after"
+
+    while not run_judged(words, judge, is_done)[0]:
+        wait_for(lambda: not has_running_plan())
+        assert is_harmless(), words
+    assert seen, f"{words} has sent no change"
 
 
 def held() -> list[bool]:
@@ -267,15 +311,77 @@ def interrupt_shadow() -> None:
     interrupt(Change(["policy", "shadow", "--param", "limit=77", "thermal_relief"], tried))
 
 
-def interrupt_power_disable() -> None:
-    """No host is in standby, so no wake-up follows."""
-    def disabled() -> list[bool]:
-        stored = [setting["key"] for setting in get("/v1/config")["settings"] if setting["source"] == "cluster"]
-        return [get("/v1/policies/night_consolidation")["mode"] == "off", ESTIMATE_KEY not in stored]
+def list_stored_settings() -> list[str]:
+    return [setting["key"] for setting in get("/v1/config")["settings"] if setting["source"] == "cluster"]
 
-    run_whole("policy", "manual", "night_consolidation")
-    run_whole("config", "set", ESTIMATE_KEY, "1.5")
-    interrupt(Change(["power", "disable", "--yes"], disabled))
+
+def get_host_state(name: str) -> Optional[str]:
+    return next((host["state"] for host in get("/v1/hosts")["hosts"] if host["name"] == name), None)
+
+
+def get_running_vms() -> dict[str, str]:
+    return {vm["name"]: vm["host"] for vm in get("/v1/vms")["vms"] if vm["state"] == "running"}
+
+
+def interrupt_power_enable() -> None:
+    def enabled() -> list[bool]:
+        modes = {policy["name"]: policy["mode"] for policy in get("/v1/policies")["policies"]}
+        return [modes.get("night_consolidation") == "auto", ESTIMATE_KEY in list_stored_settings()]
+
+    start, end = (time.strftime("%H:00", time.gmtime(time.time() + hours * 3600)) for hours in (6, 14))
+    assert not any(enabled())
+    words = ["power", "enable", "--yes", "--zone", "UTC", "--from", start, "--to", end, "--param", "n_plus=0"]
+    resume(words, lambda: len(set(enabled())) == 1)
+    assert all(enabled()) and get_host_state("hv4") == "up"
+    assert any(host["last_wake_proof"] for host in get("/v1/power")["hosts"] if host["host"] == "hv4")
+
+
+def interrupt_power_disable() -> None:
+    def disabled() -> list[bool]:
+        stored = list_stored_settings()
+        is_off = get("/v1/policies/night_consolidation")["mode"] == "off"
+        return [is_off, ESTIMATE_KEY not in stored, "raft.wanted" not in stored]
+
+    run_whole("config", "set", "raft.wanted", "3")
+    run_whole("host", "standby", "--yes", "--wait", "hv4")
+    resume(["power", "disable", "--yes"], lambda: len(set(disabled())) == 1)
+    assert all(disabled()) and get_host_state("hv4") == "up"
+
+
+def interrupt_tune() -> None:
+    home = get_running_vms()["vm1"]
+    resume(["vm", "tune", "--yes", "--try", "precopy", "vm1", "hv4"], lambda: "vm1" in get_running_vms())
+    assert get_running_vms()["vm1"] == home
+
+
+def interrupt_host_removal(directory: str) -> None:
+    run_whole("migrate", "--yes", "--wait", "vm2", "hv4")
+    names = get_running_vms().keys()
+    resume(["host", "remove", "--yes", "--directory", directory, "hv4"], lambda: get_running_vms().keys() == names)
+    wait_for(lambda: get_host_state("hv4") is None)
+    assert get_host_state("hv4") is None and "hv4" not in get_running_vms().values()
+    assert not get("/v1/maintenance")["hosts"]
+
+
+def interrupt_user_removal(directory: str) -> None:
+    def has_user() -> bool:
+        return any(user["name"] == "operator" for user in get("/v1/users")["users"])
+
+    def list_holders() -> list[str]:
+        return [hold["person"] for hold in get("/v1/holds")["holds"] if hold["vm"] == "vm1"]
+
+    run_whole("vm", "hold", "--for", "1h", "vm1", "--key", KEY.replace("admin.key", "operator.key"))
+    words = ["user", "remove", "--directory", directory, "--take-over", "operator"]
+    resume(words, lambda: len(list_holders()) == 1, lambda: not has_user())
+    assert not has_user() and list_holders() == ["admin"]
+
+
+def interrupt_steps(directory: str) -> None:
+    interrupt_power_enable()
+    interrupt_power_disable()
+    interrupt_tune()
+    interrupt_host_removal(directory)
+    interrupt_user_removal(directory)
 
 
 def interrupt_changes() -> None:
@@ -292,7 +398,6 @@ def interrupt_changes() -> None:
     ]:
         interrupt(each)
     interrupt_shadow()
-    interrupt_power_disable()
     interrupt_apply()
     interrupt_new_vm()
     interrupt_start()
