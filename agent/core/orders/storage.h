@@ -4,6 +4,7 @@
 #ifndef SKEIN_AGENT_CORE_ORDERS_STORAGE_H
 #define SKEIN_AGENT_CORE_ORDERS_STORAGE_H
 
+#include "agent/core/base/step.h"
 #include "agent/core/orders/admin.h"
 #include "agent/core/orders/settings.h"
 #include "planner/core/model/storage_rule.h"
@@ -18,6 +19,8 @@ bool storage_vm_has_local_disk_tag(const struct settings *settings, const Skein_
 
 /* Returns true if hosts keep copies of the VM's disks, and move the VM by difference. */
 bool storage_keeps_copies(const struct settings *settings, const Skein__VmDetail *vm);
+/* The same for a move. During an upgrade it keeps none, because no drain could delete them. */
+bool storage_move_keeps_copies(const struct step *s, const Skein__VmDetail *vm);
 /* The same as a check, which names the setting. `vm` must not be NULL. */
 int storage_check_keeps_copies(const struct settings *settings, const Skein__VmDetail *vm,
                                struct err *err);
@@ -30,5 +33,7 @@ bool storage_allows_migration_without_locks(const struct settings *settings,
 /* Returns the blocker text (planner/core/model/blocker.h) for a VM whose disks lack locks. */
 const char *storage_describe_missing_disk_locks(const struct settings *settings,
                                                 const Skein__VmDetail *vm);
+
+bool storage_allows_overcommit(const struct settings *settings);
 
 #endif
