@@ -173,7 +173,7 @@ static void looked(struct exec *e, struct action *a, struct step *s, const struc
     a->autostart = seen->autostart;
     a->record->has_paused = a->record->paused = hv_paused_by_user(seen);
     a->move.persistent = seen->persistent;
-    a->move.keeps_copies = storage_keeps_copies(s->conf->settings, vm);
+    a->move.keeps_copies = storage_move_keeps_copies(s, vm);
     CODEC_SET(a->record, persistent, seen->persistent);
     view_find_way(e->view, &a->move);
     guest_check_prepare(e, a, s, vm);

@@ -134,7 +134,7 @@ static void describe_vm(struct fleet_model *fleet, const struct facts *f,
 {
     const struct migration_choice *how = verbatim_choose_full_copy(detail);
     const char *obstacle = NULL;
-    if (!storage_keeps_copies(s->conf->settings, detail))
+    if (!storage_move_keeps_copies(s, detail))
         return;
     if (!migration_is_verbatim_copy(how)) {
         if (detail->overlay_obstacle == NULL) /* its hypervisor knows no other way */

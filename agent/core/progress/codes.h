@@ -73,6 +73,8 @@
       "for each VM's reason and the fallbacks, run: skein drain --dry-run HOST") \
     X(HOST_SILENT, "host-silent", BLOCKED, "The work needs a host whose agent or hypervisor does not respond.", \
       "check the agent and the hypervisor on HOST; see: skein status") \
+    X(COPIES_UNKNOWN, "copies-unknown", BLOCKED, "The drain must delete a host's kept copies, but the host is off or cannot read one of its pools.", \
+      "wake HOST or switch it on, and mount its pools; to leave the copies, drain it again without --include-shut-off") \
     X(PLANNING_FAILED, "planning-failed", BLOCKED, "The drain policy fails, or a user has switched it off.", \
       "fix the policy or switch it on; see: skein policy list") \
     X(START_FAILED, "start-failed", BLOCKED, "A VM that the drain has shut down cannot start.", \

@@ -355,30 +355,48 @@ static void describe_update(const struct progress_context *c, const char *host,
     ret->remedy = "check on HOST that the script has ended, and run: skein roll resume --skip";
 }
 
-/* A host can report the copy of a disk after the end of the move that has left it there. */
-static bool has_reported_last_departure(const struct progress_context *c,
-                                        const struct view_host *host)
+/* A move can leave a copy on either host, which reports it only after the move's end. */
+static msec find_last_move(const struct state *state, const char *host)
 {
     msec last = 0;
-    FOR_EACH_PLAN (p, c->state)
-        if (FIND_BY_TEXT(p->body->moves, p->body->n_moves, from, host->name) != NULL)
-            last = MAX(last, p->changed_at);
-    return last == 0 || occupancy_has_report_since(host, c->s, last);
+    FOR_EACH_PLAN (p, state)
+        for (const struct plan_move *m = p->body->moves; m < p->body->moves + p->body->n_moves; m++)
+            if (!plan_move_is_power(m) && (text_is(m->from, host) || text_is(m->to, host)))
+                last = MAX(last, p->changed_at);
+    return last;
+}
+
+static bool has_confirmed_no_copies(const struct progress_context *c, const Skein__HostAdmin *order)
+{
+    const struct view_host *host = view_find(c->view, order->host);
+    if (host == NULL || !unwanted_copies_host_has_none(host->capability))
+        return false;
+    msec since = MAX((msec)order->since_ms, find_last_move(c->state, order->host));
+    return occupancy_has_report_since(host, c->s, since);
 }
 
 /* Returns false unless the drain deletes the host's kept copies, and some may remain. */
 static bool describe_kept_copies(const struct progress_context *c, const char *name,
                                  struct progress *ret)
 {
+    const Skein__HostAdmin *order = admin_host(state_admin(c->state), name);
+    if (!unwanted_copies_drain_deletes_all(order) || has_confirmed_no_copies(c, order))
+        return false;
     const struct view_host *host = view_find(c->view, name);
-    if (host == NULL || host->capability == NULL || is_off(c, name))
-        return false;
-    if (!unwanted_copies_drain_deletes_all(admin_host(state_admin(c->state), name)))
-        return false;
-    if (host->capability->n_kept_copies == 0 && has_reported_last_departure(c, host))
-        return false;
-    progress_set(ret, PROGRESS_UNCONFIRMED, name,
-                 "%s has not confirmed yet that it has deleted its kept copies", name);
+    _cleanup_(freep) char *pool =
+        unwanted_copies_find_unreadable_pool(host != NULL ? host->capability : NULL);
+    enum host_condition condition = progress_judge_host(c, name);
+    if (is_off(c, name) || condition == CONDITION_UNREACHABLE)
+        progress_set(ret, PROGRESS_COPIES_UNKNOWN, name,
+                     "kept copies of guests' disks may remain on %s, which %s", name,
+                     reports_describe(condition));
+    else if (pool != NULL)
+        progress_set(ret, PROGRESS_COPIES_UNKNOWN, name,
+                     "kept copies of guests' disks may remain on %s, which cannot read its pool %s",
+                     name, pool);
+    else
+        progress_set(ret, PROGRESS_UNCONFIRMED, name,
+                     "%s has not confirmed yet that it has deleted its kept copies", name);
     return true;
 }
 

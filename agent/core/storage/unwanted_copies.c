@@ -2,6 +2,8 @@
 
 #include "agent/core/orders/storage.h"
 #include "agent/core/storage/verbatim.h"
+#include "planner/core/model/pool_fault.h"
+#include "proto/base/texts.h"
 #include "proto/codec.h"
 #include "proto/json_read.h"
 
@@ -52,6 +54,31 @@ bool unwanted_copies_drain_deletes_all(const Skein__HostAdmin *order)
     _cleanup_(json_decrefp) json_t *envelope =
         json_loadb((const char *)text->data, text->len, 0, NULL);
     return json_path_is_true(envelope, "payload.command.delete_copies");
+}
+
+char *unwanted_copies_find_unreadable_pool(const Skein__HostCapability *host)
+{
+    for (size_t i = 0; host != NULL && i < host->n_offers; i++) {
+        struct pool_fault fault;
+        const char *name = fault.pool;
+        if (starts_with(host->offers[i], "hung:"))
+            name = host->offers[i] + strlen("hung:");
+        else if (!pool_fault_parse(host->offers[i], &fault))
+            continue;
+        /* A pool that has stopped is not listed, so it may be local. */
+        const Skein__Pool *pool = FIND_POINTER_BY_TEXT(host->storage, host->n_storage, name, name);
+        if (pool == NULL || !pool->shared)
+            return xstrdup(name);
+    }
+    return NULL;
+}
+
+bool unwanted_copies_host_has_none(const Skein__HostCapability *host)
+{
+    if (host == NULL || host->n_kept_copies > 0)
+        return false;
+    _cleanup_(freep) char *pool = unwanted_copies_find_unreadable_pool(host);
+    return pool == NULL && !texts_contain_n(host->offers, host->n_offers, OFFER_COPIES_UNLISTED);
 }
 
 Skein__UnwantedCopies *unwanted_copies_find(const struct copy_judge *judge,

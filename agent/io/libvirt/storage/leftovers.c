@@ -8,6 +8,7 @@
 
 #include "agent/core/orders/leftover_release.h"
 #include "agent/core/storage/disk_check.h"
+#include "agent/core/storage/unwanted_copies.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/host/storage/copy_proof.h"
@@ -613,6 +614,8 @@ void leftovers_report(const struct host_pools *pools, const struct leftovers_cac
                    copy->unresponsive[--copy->n_unresponsive]);
     copy->n_disk_files = copy->n_leftovers = copy->n_kept_copies = 0;
     skein__host_capability__free_unpacked(copy, NULL);
+    if (cache->files == NULL)
+        strings_add(&cap->offers, &cap->n_offers, OFFER_COPIES_UNLISTED);
     cap->has_checks_disks = cap->checks_disks = 1;
     leftovers_offer_directories(pools, cap);
     report_hung_storage(cap);

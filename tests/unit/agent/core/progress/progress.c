@@ -6,6 +6,7 @@
 #include "agent/core/progress/drains.h"
 #include "agent/core/state/backoff.h"
 #include "agent/core/state/hosts.h"
+#include "agent/core/storage/unwanted_copies.h"
 #include "proto/json_read.h"
 #include "tests/lib/rules.h"
 
@@ -575,6 +576,79 @@ static void a_rolling_update_calls_no_healthy_host_unreachable(void **state _unu
     expect(&w, "kind=roll", "waiting", "host-away", "hv4 is unreachable", "hv4");
 }
 
+static void record_as_off(struct world *w, const char *host)
+{
+    Skein__HostStatus status = SKEIN__HOST_STATUS__INIT;
+    Skein__HostChange change = SKEIN__HOST_CHANGE__INIT, *list = &change;
+    Skein__HostChanges changes = SKEIN__HOST_CHANGES__INIT;
+    Skein__Entry entry = SKEIN__ENTRY__INIT;
+    CODEC_SET(&status, phase, HOST_PHASE(OFF));
+    CODEC_SET(&change, from, host_record_phase(state_power(leaders_state(w), host)));
+    CODEC_SET(&entry, at_ms, (uint64_t)wall(w));
+    change.host = (char *)host;
+    change.status = &status;
+    changes.changes = &list;
+    changes.n_changes = 1;
+    entry.kind_case = SKEIN__ENTRY__KIND_HOST_CHANGES;
+    entry.host_changes = &changes;
+    assert_int_equal(apply_entry(w, CODEC_COPY(&entry)), ERR_OK);
+}
+
+/* The leader reads the flag from the stored envelope, so this one also has a real one's payload. */
+static void order_retirement(struct world *w, const char *host)
+{
+    char *text = NULL;
+    struct err err;
+    json_t *drain =
+        json_pack("{s:s, s:[s], s:b}", "type", "drain", "hosts", host, "delete_copies", true);
+    _cleanup_(freep) char *plain =
+        test_envelope("olga", TRUST_OPERATOR, ++w->nonce, wall(w) + MINUTE, json_incref(drain));
+    _cleanup_json_ json_t *envelope = json_loads(plain, 0, NULL);
+    json_object_set_new(envelope, "payload", json_pack("{s:o}", "command", drain));
+    assert_ok(canon_dump(envelope, &text, NULL, &err), &err);
+    assert_int_equal(apply_entry(w, test_said(wall(w), text)), ERR_OK);
+}
+
+static void a_retiring_drain_needs_the_word_of_its_host(void **state _unused_)
+{
+    static const char query[] = "kind=drain&name=hv4";
+    for (int is_up = 0; is_up <= 1; is_up++) {
+        WITH_PROGRESS(24);
+        world_run(&w, LEADER_UNSEEN_MS);
+        order(&w, "drain", "hv4");
+        RUN_UNTIL(&w, MINUTE, has_code(&w, query, "done"));
+        w.host_up[3] = is_up;
+        world_run(&w, MINUTE);
+        if (!is_up)
+            record_as_off(&w, "hv4");
+        assert_true(has_code(&w, query, "done"));
+        order_retirement(&w, "hv4");
+        if (is_up)
+            RUN_UNTIL(&w, MINUTE, has_code(&w, query, "done"));
+        else
+            expect(&w, query, "blocked", "copies-unknown", "may remain on hv4", "wake hv4");
+    }
+}
+
+static void a_host_must_have_searched_all_pools_for_copies(void **state _unused_)
+{
+    static const struct {
+        const char *offer;
+        bool has_none;
+    } cases[] = {{"hung:nfs", true},
+                 {"fault:images/it is not mounted; mount it", false},
+                 {OFFER_COPIES_UNLISTED, false}};
+
+    Skein__Pool nfs = {.name = (char *)"nfs", .shared = true}, *pools = &nfs;
+    assert_false(unwanted_copies_host_has_none(NULL));
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        char *offer = (char *)cases[i].offer;
+        const Skein__HostCapability host = {
+            .storage = &pools, .n_storage = 1, .offers = &offer, .n_offers = 1};
+        assert_int_equal(unwanted_copies_host_has_none(&host), cases[i].has_none);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -593,6 +667,8 @@ int main(void)
         cmocka_unit_test(an_answer_counts_only_for_the_order_and_the_vms_that_it_saw),
         cmocka_unit_test(a_drain_names_the_postponement_of_its_plan),
         cmocka_unit_test(a_host_that_has_just_failed_is_not_drained),
+        cmocka_unit_test(a_retiring_drain_needs_the_word_of_its_host),
+        cmocka_unit_test(a_host_must_have_searched_all_pools_for_copies),
         cmocka_unit_test(a_drain_leaves_a_silent_host_in_maintenance),
         cmocka_unit_test(several_hosts_show_the_least_advanced_one),
         cmocka_unit_test(a_wrong_query_is_refused),
