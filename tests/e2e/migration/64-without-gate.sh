@@ -34,5 +34,5 @@ previews_preparation() { skein_on hv1 copies --prepare --dry-run --vm db --host 
 check "the dry run of a preparation prints no error" wait_until 20 omits "error" previews_preparation
 check "the VM leaves a host with the gate" migrates db hv1
 check "by difference" wait_until 20 has_copy hv2 db.raw
-check "a drain for retirement succeeds" skein_on hv1 drain --include-shut-off --yes --wait=60 hv2 $(as operator)
+check "a drain for retirement succeeds" prints "Delete the kept copies on hv2" skein_on hv1 drain --include-shut-off --yes --wait=60 hv2 $(as operator)
 check "and deletes the copy" has_no_copy hv2 db.raw

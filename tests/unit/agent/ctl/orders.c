@@ -363,6 +363,22 @@ static void test_unfinished_drain_does_not_advise_its_own_option(void **unused _
     assert_null(strstr(printed, "--include-shut-off"));
 }
 
+static void test_retiring_drain_deletes_copies_unless_the_version_forbids_it(void **unused _unused_)
+{
+    static const char *const versions[] = {"null", "{\"version\":\"0.7.0\"}"};
+    for (size_t i = 0; i < ARRAY_SIZE(versions); i++) {
+        _cleanup_(freep) char *status =
+            xasprintf("{\"cluster\":\"%s\",\"cluster_uuid\":\"%s\",\"cluster_version\":%s}",
+                      world.cluster.name, world.cluster.uuid, versions[i]);
+        forget_answers();
+        can_drain("{\"hosts\":[]}", STOPPED);
+        answer_with("GET", "/v1/status", 200, status);
+        skein("drain --key @olga.key --include-shut-off hv1");
+        _cleanup_json_ json_t *command = posted_command("olga");
+        assert_int_equal(json_path_is_true(command, "delete_copies"), i == 0);
+    }
+}
+
 static void test_start_from_a_failed_host_names_the_restart(void **unused _unused_)
 {
     can_status();
@@ -682,6 +698,7 @@ int main(int argc, char **argv)
         TEST(test_drain_says_what_becomes_of_single_vms),
         TEST(test_drain_ends),
         TEST(test_unfinished_drain_does_not_advise_its_own_option),
+        TEST(test_retiring_drain_deletes_copies_unless_the_version_forbids_it),
         TEST(test_start_from_a_failed_host_names_the_restart),
         TEST(test_drain_knows_what_moves_already),
         TEST(test_drain_follow_and_list_sign_nothing),
