@@ -110,7 +110,7 @@ static int check_restart(void *input, struct buf *result _unused_, struct err *e
     _cleanup_(fleet_model_freep) struct fleet_model *fleet =
         fleet_build(v->view, v->state, v->s, 0);
     planning_drop_back_off(fleet->terms);
-    restart_plan_prepare(fleet, list.vms, list.n);
+    restart_plan_prepare(fleet, state_settings(v->state), list.vms, list.n);
     _cleanup_(freep) char *snapshot = NULL;
     size_t len;
     char digest[HASH_HEX_SIZE];

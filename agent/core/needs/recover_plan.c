@@ -177,7 +177,7 @@ struct fleet_model *recovery_take_snapshot(const struct recovery_round *r, struc
     planning_drop_back_off(fleet->terms);
     close_lost_hosts(r, fleet);
     account_for_cluster_start(r, fleet);
-    restart_plan_prepare(fleet, r->vms, r->n_vms);
+    restart_plan_prepare(fleet, state_settings(r->state), r->vms, r->n_vms);
     if (snapshot_text(fleet, r->view, r->s->now, &q->snapshot, &q->snapshot_len, err) < 0)
         return NULL;
     hash_domain_hex(SNAPSHOT_SCHEMA, q->snapshot, q->snapshot_len, q->snapshot_digest);

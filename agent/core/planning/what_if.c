@@ -54,8 +54,8 @@ void planning_list_protected_vms(const struct state *state, json_t *request,
         json_array_append_new(uuids, json_string(vm->uuid));
         if (restart_vm_uses_host_cpu_model(d))
             json_array_append_new(host_cpu, json_string(vm->uuid));
-        if (d->needs_differ)
-            json_array_append_new(definitions, restart_describe_vm(vm, d));
+        if (d->needs_differ || restart_accepts_weaker_confinement(state_settings(state), d))
+            json_array_append_new(definitions, restart_describe_vm(state_settings(state), vm, d));
         if (d->local_medium != NULL && d->local_medium_drive != NULL)
             json_object_set_new(obstacles, vm->uuid, medium_obstacle(vm, d));
     }

@@ -39,11 +39,18 @@ struct restart_vm {
 /* Returns which policies' hooks object to this host and why, or "". verdict may be NULL. */
 const char *restart_verdict_get_objection(const json_t *verdict, const char *host);
 
+/* Returns true if a tag lets the VM restart on a host that confines it less. Here and below,
+ * `settings` may be NULL. */
+bool restart_accepts_weaker_confinement(const struct settings *settings,
+                                        const Skein__VmDefinition *d);
+
 /* Returns the VM as it would restart, in the snapshot's format but without a host or a state. */
-json_t *restart_describe_vm(const Skein__VmRecord *record, const Skein__VmDefinition *definition);
+json_t *restart_describe_vm(const struct settings *settings, const Skein__VmRecord *record,
+                            const Skein__VmDefinition *definition);
 
 /* Adds the VMs to the fleet, in place of any copies that it has. */
-void restart_plan_prepare(struct fleet_model *fleet, const struct restart_vm *vms, size_t n);
+void restart_plan_prepare(struct fleet_model *fleet, const struct settings *settings,
+                          const struct restart_vm *vms, size_t n);
 
 /* Additional inputs of the search. Each member may be NULL. */
 struct restart_terms {

@@ -1,11 +1,14 @@
 /* restart_snapshot.c - adds interrupted VMs to the fleet, as their stored definitions describe
  * them. */
 #include "agent/core/model/reported.h"
+#include "agent/core/orders/tags.h"
 #include "agent/core/restart/restart_plan.h"
 #include "planner/core/constraints/processor.h"
 #include "planner/core/model/fields_value.h"
 #include "planner/core/model/fleet_json.h"
 #include "planner/core/model/model_fields.h"
+#include "planner/core/model/tag_values.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -81,9 +84,25 @@ bool restart_vm_uses_host_cpu_model(const Skein__VmDefinition *d)
            (d->xml.len > 0 && memmem(d->xml.data, d->xml.len, mode, strlen(mode)) != NULL);
 }
 
+/* The signed tag counts at once, because a failed host cannot add it to the definition. */
+bool restart_accepts_weaker_confinement(const struct settings *settings,
+                                        const Skein__VmDefinition *d)
+{
+    return tag_value_is_yes(tags_get_for_vm(settings, d->vm, TAG_WEAKER_CONFINEMENT));
+}
+
+static void drop_confinement(struct fleet_model *fleet, struct model_vm *vm)
+{
+    const struct model_strings needs = vm->need_texts;
+    vm->need_texts = (struct model_strings){0};
+    for (int i = 0; i < needs.n; i++)
+        if (!starts_with(needs.items[i], "confinement:"))
+            fleet_append_text(fleet, &vm->need_texts, needs.items[i]);
+}
+
 /* Obstacles to a migration do not prevent a start, so the VM's blockers are left out. */
-static struct model_vm *put_vm(struct fleet_model *fleet, const Skein__VmRecord *record,
-                               const Skein__VmDefinition *definition)
+static struct model_vm *put_vm(struct fleet_model *fleet, const struct settings *settings,
+                               const Skein__VmRecord *record, const Skein__VmDefinition *definition)
 {
     const Skein__VmDetail *detail = definition->vm;
     struct model_vm *vm = fleet_put_vm(fleet, record->uuid);
@@ -96,6 +115,8 @@ static struct model_vm *put_vm(struct fleet_model *fleet, const Skein__VmRecord 
     vm->cpu_used_cores = detail->cpu_used_millicores;
     fleet_set_needs(fleet, vm, detail);
     vm->managed_save = TRI_UNKNOWN;
+    if (restart_accepts_weaker_confinement(settings, definition))
+        drop_confinement(fleet, vm);
     if (restart_vm_uses_host_cpu_model(definition)) {
         vm->cpu_model = NULL;
         vm->cpu_features = vm->cpu_without = (struct model_strings){0};
@@ -103,10 +124,11 @@ static struct model_vm *put_vm(struct fleet_model *fleet, const Skein__VmRecord 
     return vm;
 }
 
-json_t *restart_describe_vm(const Skein__VmRecord *record, const Skein__VmDefinition *definition)
+json_t *restart_describe_vm(const struct settings *settings, const Skein__VmRecord *record,
+                            const Skein__VmDefinition *definition)
 {
     _cleanup_(fleet_model_freep) struct fleet_model *scratch = fleet_model_new();
-    return fleet_vm_to_json(put_vm(scratch, record, definition), NULL);
+    return fleet_vm_to_json(put_vm(scratch, settings, record, definition), NULL);
 }
 
 static void drop_migration(struct fleet_model *fleet, const char *uuid)
@@ -117,7 +139,8 @@ static void drop_migration(struct fleet_model *fleet, const char *uuid)
             json_array_remove(list, i);
 }
 
-void restart_plan_prepare(struct fleet_model *fleet, const struct restart_vm *vms, size_t n)
+void restart_plan_prepare(struct fleet_model *fleet, const struct settings *settings,
+                          const struct restart_vm *vms, size_t n)
 {
     bool all_have_hosts = true;
     for (size_t i = 0; i < n; i++)
@@ -129,7 +152,7 @@ void restart_plan_prepare(struct fleet_model *fleet, const struct restart_vm *vm
             add_recorded_facts(fleet, stand_in, vms[i].definition->vm->home);
             host = stand_in->name;
         }
-        struct model_vm *vm = put_vm(fleet, vms[i].record, vms[i].definition);
+        struct model_vm *vm = put_vm(fleet, settings, vms[i].record, vms[i].definition);
         vm->home_name = host;
         vm->state = vms[i].planned ? VM_RUNNING : VM_CRASHED;
         drop_migration(fleet, vm->uuid);

@@ -111,14 +111,6 @@ static guarantee_set find_inherited_by_disks(node_t root)
     return 0;
 }
 
-void xml_settings_require_consoles(const char *text, guarantee_set has, Skein__VmDetail *vm)
-{
-    _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;
-    struct err ignored; /* the caller has parsed the definition before */
-    if (xml_parse("domain", text, "domain", &doc, &ignored) == 0)
-        require_consoles(xmlDocGetRootElement(doc), has, vm);
-}
-
 void xml_settings_require_all(const char *text, guarantee_set has, Skein__VmDetail *vm)
 {
     _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;

@@ -92,7 +92,8 @@
       "change qemu.conf on {host} and restart libvirt, or use --accept-loss console")              \
     X("confinement", CONFINEMENT_WEAKER,                                                           \
       "{vm} would be less confined on {host}, which lacks {value} in qemu.conf",                   \
-      "change qemu.conf on {host} and restart libvirt, or use --accept-loss confinement")          \
+      "change qemu.conf on {host} and restart libvirt, or use --accept-loss confinement or, for "  \
+      "a restart, the VM tag ha.weaker-confinement=yes")                                           \
     X("setting", SETTING_DIFFERS, "{host} lacks {value} in qemu.conf, which {vm} depends on",      \
       "change qemu.conf on {host}, and restart libvirt")                                           \
     X("writable", STORAGE, "{value} is mounted read-only on {host}, but {vm} writes to it",        \

@@ -154,7 +154,14 @@ static const struct known_tag {
     {"ha.after-timeout", TAG_VM, check_timeout},
     {"ha.fresh-nvram", TAG_VM, check_flag},
     {"ha.local-disks", TAG_VM, check_flag},
+    {TAG_WEAKER_CONFINEMENT, TAG_VM, check_flag},
+    {TAG_ANY_CPU_REVISION, TAG_VM, check_flag},
 };
+
+bool tag_value_is_yes(const char *value)
+{
+    return value != NULL && (strcasecmp(value, "yes") == 0 || strcasecmp(value, "true") == 0);
+}
 
 int tag_value_check(enum tag_kind kind, const char *key, const char *value, struct err *err)
 {

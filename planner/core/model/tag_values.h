@@ -21,4 +21,10 @@ int tag_value_check(enum tag_kind kind, const char *key, const char *value, stru
  * report this as a warning. */
 int tag_key_check_spelling(enum tag_kind kind, const char *key, struct err *err);
 
+#define TAG_WEAKER_CONFINEMENT "ha.weaker-confinement"
+#define TAG_ANY_CPU_REVISION "cpu.any-revision"
+
+/* Returns true if the value of a flag, which may be NULL, is "yes" or "true". */
+bool tag_value_is_yes(const char *value);
+
 #endif

@@ -125,6 +125,6 @@ void inherited_describe(virDomainPtr dom, const char *text, const Skein__HostCap
 void inherited_describe_cold_start(const char *text, const Skein__HostCapability *home,
                                    const struct host_pools *pools, struct domain_xml *d)
 {
-    xml_settings_require_consoles(text, inherited_read_guarantees(home), d->vm);
+    xml_settings_require_all(text, inherited_read_guarantees(home), d->vm);
     require_writable_mounts(text, pools, d);
 }

@@ -18,8 +18,8 @@ struct account inherited_read_qemu_account(const Skein__HostCapability *host);
 /* Adds the needs for a migration to d->vm. text is the definition from which d was read. */
 void inherited_describe(virDomainPtr dom, const char *text, const Skein__HostCapability *home,
                         const struct host_pools *pools, struct domain_xml *d);
-/* The same for a restart after a host failure. A VM that is down gains nothing from a stricter
- * confinement, but must not come back with an open console. */
+/* The same for a restart after a host failure. Only the host's settings count, because the VM
+ * would get those at its next start. */
 void inherited_describe_cold_start(const char *text, const Skein__HostCapability *home,
                                    const struct host_pools *pools, struct domain_xml *d);
 

@@ -82,7 +82,7 @@ static void place(struct fleet *f, const char *hosts, const char *rules)
                   "\"2026-12-01T00:00:00Z\"}",
                   hosts, f->running, rules, or_empty(f->in_flight));
     _cleanup_(fleet_model_freep) struct fleet_model *fleet = fleet_from_text(doc);
-    restart_plan_prepare(fleet, f->vms, VMS);
+    restart_plan_prepare(fleet, NULL, f->vms, VMS);
     assert_ok(fleet_write_text(fleet, NULL, &text, &err), &err);
     hash_domain("skein.snapshot/1", text.data, text.len, hash);
     f->snapshot = buf_take(&text);
@@ -572,11 +572,32 @@ static void a_new_leader_restarts_a_vm_from_its_record_alone(void **state _unuse
     skein__vm_definition__free_unpacked(f.vms[0].definition, NULL);
 }
 
+static void only_a_tag_lets_a_vm_restart_less_confined(void **state _unused_)
+{
+    _cleanup_(fleet_done) struct fleet f;
+    fleet_init(&f);
+    char *need = (char *)"confinement:security_driver seccomp_sandbox";
+    Skein__Tag tag = SKEIN__TAG__INIT, *tags = &tag;
+    tag.key = (char *)"ha.weaker-confinement";
+    tag.value = (char *)"yes";
+    for (int i = 1; i < VMS; i++) {
+        f.details[i].needs = &need;
+        f.details[i].n_needs = 1;
+    }
+    f.details[2].tags = &tags;
+    f.details[2].n_tags = 1;
+    place(&f, IN_SITE("hv1", "up", "\"offers\": [\"lacks:security_driver\"]"), "");
+    assert_null(f.vms[1].host);
+    assert_non_null(strstr(f.vms[1].why.msg, "less confined"));
+    assert_string_equal(f.vms[2].host, "hv1");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(important_vms_get_the_capacity_and_one_host_is_woken_for_the_rest),
         cmocka_unit_test(a_vm_that_is_starting_counts_for_rules_and_capacity),
+        cmocka_unit_test(only_a_tag_lets_a_vm_restart_less_confined),
         cmocka_unit_test(a_migrating_vm_counts_for_rules_on_both_hosts),
         cmocka_unit_test(restarts_leave_their_site_only_for_its_failover_site),
         cmocka_unit_test(policies_steer_restarts_but_block_none),

@@ -7,6 +7,7 @@
 
 #include "agent/io/definition/xml_settings.h"
 #include "agent/io/host/swtpm.h"
+#include "agent/io/libvirt/vm/inherited.h"
 #include "proto/codec.h"
 #include "tls/pki/file.h"
 
@@ -125,6 +126,19 @@ static void a_vm_needs_only_what_it_leaves_to_its_host(void **state _unused_)
     }
 }
 
+static void a_restart_needs_the_confinement_of_the_old_host(void **state _unused_)
+{
+    char *lacking = (char *)"lacks:seccomp_sandbox";
+    const Skein__HostCapability home = {.offers = &lacking, .n_offers = 1};
+    struct domain_xml d = {.vm = codec_new_message(&skein__vm_detail__descriptor)};
+    inherited_describe_cold_start("<domain><devices/></domain>", &home, &(struct host_pools){0},
+                                  &d);
+    assert_int_equal(d.vm->n_needs, 1);
+    assert_non_null(strstr(d.vm->needs[0], "security_driver"));
+    assert_null(strstr(d.vm->needs[0], "seccomp_sandbox"));
+    skein__vm_detail__free_unpacked(d.vm, NULL);
+}
+
 static void swtpm_lists_its_features(void **state _unused_)
 {
     const char *without_old = "{ \"features\": [ \"tpm-2.0\", \"cmdarg-migration\" ] }";
@@ -138,6 +152,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_setting_changes_its_own_guarantees),
+        cmocka_unit_test(a_restart_needs_the_confinement_of_the_old_host),
         cmocka_unit_test(a_stricter_setting_counts_once_it_is_loaded),
         cmocka_unit_test(a_process_keeps_what_it_started_with),
         cmocka_unit_test(a_vm_needs_only_what_it_leaves_to_its_host),
