@@ -1,6 +1,7 @@
 #include "planner/check/version_pairs.h"
 
 #include <string.h>
+#include <strings.h>
 
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
@@ -82,6 +83,38 @@ static bool emulation_fails(const json_t *vm, const json_t *from, const char *ru
     return names_emulator && !json_list_contains(needs, "accelerator:kvm");
 }
 
+/* Compares the destination's offer of this kind with the source's, if both have one. */
+static int compare_offers(const json_t *from, const json_t *to, const char *kind)
+{
+    const json_t *const hosts[] = {to, from};
+    const char *found[] = {NULL, NULL};
+    for (size_t i = 0; i < 2; i++)
+        JSON_EACH (offer, json_object_get(hosts[i], "offers"))
+            if (found[i] == NULL && starts_with(or_empty(json_string_value(offer)), kind))
+                found[i] = json_string_value(offer);
+    return found[0] != NULL && found[1] != NULL ? strverscmp(found[0], found[1]) : 0;
+}
+
+static bool passthrough_fails(const json_t *vm, const json_t *from, const json_t *to,
+                              const char *running)
+{
+    const char *model = text(vm, "cpu_model");
+    const char *tag = or_empty(text(json_object_get(vm, "tags"), "cpu.any-revision"));
+    if (!text_is(model, "host-passthrough") && !text_is(model, "maximum"))
+        return false;
+    if (strcasecmp(tag, "yes") == 0 || strcasecmp(tag, "true") == 0)
+        return false;
+    if (compare_offers(from, to, "cpu-signature:") != 0)
+        return true;
+    int microcode = compare_offers(from, to, "microcode:");
+    int qemu = text(to, "qemu") != NULL ? strverscmp(text(to, "qemu"), running) : 0;
+    if (microcode < 0 || qemu < 0)
+        return true;
+    bool lists_features =
+        json_is_array(json_at(from, "cpu.features")) && json_is_array(json_at(to, "cpu.features"));
+    return (microcode > 0 || qemu > 0) && !lists_features;
+}
+
 const char *version_pairs_copy_problem(const struct world *w, int vm, int source)
 {
     const json_t *guest = world_describe_vm(w, vm), *from = w->hosts[source].json;
@@ -108,6 +141,9 @@ const char *version_pairs_problem(const struct world *w, int vm, int source, int
     if (source == w->vms[vm].home && text(guest, "qemu") != NULL)
         running = text(guest, "qemu");
 
+    if (passthrough_fails(guest, from, to, running))
+        return "the VM has its host's own CPU, and the destination has another CPU revision, "
+               "microcode or QEMU that may not run it";
     if (topology_fails(guest, to))
         return "the destination's libvirt rejects the VM's CPU topology (defect topology-flags)";
     if (emulation_fails(guest, from, running))

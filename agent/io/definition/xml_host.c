@@ -53,6 +53,18 @@ static void read_emulators(Skein__HostCapability *cap, const struct caps_xml *c,
     }
 }
 
+static void read_signature(Skein__HostCapability *cap, node_t cpu)
+{
+    node_t signature = xml_child(cpu, "signature");
+    _cleanup_(freep) char *family = xml_clean_attr(signature, "family");
+    _cleanup_(freep) char *model = xml_clean_attr(signature, "model");
+    _cleanup_(freep) char *stepping = xml_clean_attr(signature, "stepping");
+    if (family == NULL || model == NULL || stepping == NULL)
+        return;
+    _cleanup_(freep) char *text = xasprintf("%s-%s-%s", family, model, stepping);
+    xml_add_host_feature(cap, "cpu-signature", text);
+}
+
 static void read_microcode(Skein__HostCapability *cap, node_t cpu)
 {
     _cleanup_(freep) char *version = xml_clean_attr(xml_child(cpu, "microcode"), "version");
@@ -147,6 +159,7 @@ int caps_xml_parse(const char *text, uint32_t page_kib, Skein__HostCapability *c
     read_guest(cap, &c, root);
     read_emulators(cap, &c, root);
     read_clock(cap, cpu);
+    read_signature(cap, cpu);
     read_microcode(cap, cpu);
     read_account(cap, xml_child(root, "host"));
     read_cells(cap, root, page_kib);

@@ -2,6 +2,7 @@
 
 #include "planner/core/constraints/fit_files.h"
 #include "planner/core/constraints/fit_network.h"
+#include "planner/core/constraints/passthrough.h"
 #include "planner/core/model/cpu_list.h"
 #include "planner/core/model/libvirt_hook.h"
 #include "planner/core/model/network.h"
@@ -119,32 +120,20 @@ static void review_bridges(struct review *r)
     }
 }
 
-static bool sees_host_cpu(const struct model_vm *vm)
-{
-    return text_is(vm->cpu_model, "host-passthrough") || text_is(vm->cpu_model, "maximum");
-}
-
-static const char *find_microcode(const struct model_host *host)
-{
-    for (int i = 0; i < host->offers.n; i++)
-        if (starts_with(host->offers.items[i], "microcode:"))
-            return host->offers.items[i];
-    return NULL;
-}
-
 static bool are_different(const char *a, const char *b)
 {
     return a != NULL && b != NULL && a != b; /* interned */
 }
 
-/* libvirt's manual warns of a hang or a crash unless both versions are identical. The CPU's
- * features are a requirement (processor.h), but they do not show every difference. */
+/* An older version is refused (passthrough.h). A newer one has all of the CPU's features, but they
+ * do not show every difference. */
 static void review_passthrough(struct review *r)
 {
-    if (!sees_host_cpu(r->vm) || !vm_can_migrate_live(r->vm))
+    if (!passthrough_applies(r->vm) || !vm_can_migrate_live(r->vm))
         return;
     bool has_other_qemu = are_different(r->from->qemu, r->to->qemu);
-    if (has_other_qemu || are_different(find_microcode(r->from), find_microcode(r->to)))
+    if (has_other_qemu ||
+        are_different(passthrough_find_microcode(r->from), passthrough_find_microcode(r->to)))
         add(r, RANK_CPU_BEHAVIOUR, FIT_CPU_MODEL,
             "%s and %s have different %s versions, which can crash a guest that has its host's CPU "
             "(host-passthrough)",
@@ -192,8 +181,7 @@ static bool review_pool(struct review *r, const struct model_file *file)
     return true;
 }
 
-/* Overcommitted pools are common, so a plan only has to keep a headroom
- * (lower_pools.h). */
+/* Only a plan that may overcommit a pool (lower_pools.h) gets this far. */
 static void review_growth(struct review *r)
 {
     for (int i = 0; i < r->vm->n_files && r->must_leave; i++)
@@ -268,7 +256,7 @@ static bool has_mixed_versions(const struct model *m)
 {
     const char *qemu = NULL, *microcode = NULL;
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
-        const char *own = find_microcode(h);
+        const char *own = passthrough_find_microcode(h);
         if (are_different(qemu, h->qemu) || are_different(microcode, own))
             return true;
         qemu = qemu != NULL ? qemu : h->qemu;
@@ -281,7 +269,7 @@ bool drawbacks_are_possible(const struct model *m)
 {
     int n_compared = has_mixed_versions(m) ? m->n_vms : 0;
     for (int v = 0; v < n_compared; v++)
-        if (sees_host_cpu(&m->vms[v]))
+        if (passthrough_applies(&m->vms[v]))
             return true;
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
         if (h->hooks.n > 0 || h->may_not_receive != NULL || h->failed_arrivals > 0)

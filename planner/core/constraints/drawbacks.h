@@ -8,7 +8,7 @@
  *   another VM has one of its dedicated CPUs     all moves and restarts
  *   libvirt is set to reject the other hosts     all migrations
  *   spanning tree blocks a new port for long     all migrations of running VMs
- *   another QEMU or microcode version            all live migrations with host-passthrough
+ *   a newer QEMU or microcode version            all live migrations with host-passthrough
  *   a hook is missing or differs                 VMs that must leave their host
  *   shared CPUs, if they are already shared      VMs that must leave their host
  *   thin disks could outgrow the pool            VMs that must leave their host

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "planner/core/constraints/passthrough.h"
 #include "planner/core/constraints/processor.h"
 #include "planner/core/model/defects.h"
 #include "proto/base/texts.h"
@@ -119,8 +120,11 @@ enum fit_code fit_defects_check(const struct model *m, const struct model_vm *vm
 {
     const struct model_host *from = &m->hosts[source], *to = &m->hosts[destination];
     /* The source of a restart or a placement has no QEMU version. */
-    if (vm->state == VM_STOPPED || from->qemu == NULL)
+    if (from->qemu == NULL)
         return FIT_OK;
+    enum fit_code c = passthrough_check(m, vm, from, to, ret);
+    if (c != FIT_OK || vm->state == VM_STOPPED)
+        return c;
     if (rejects_topology(vm, to))
         return refuse(LIBVIRT_TOPOLOGY_FLAGS, vm, to, ret);
     const char *running = fit_running_qemu(m, vm, from);

@@ -20,7 +20,7 @@ static inline const char *fit_running_qemu(const struct model *m, const struct m
 /* Returns true if the VM's definition says that it runs without KVM. */
 bool fit_defects_is_emulated(const struct model_vm *vm);
 
-/* Returns FIT_OK or FIT_VERSION_DEFECT. ret may be NULL. */
+/* Returns FIT_OK, FIT_VERSION_DEFECT, or FIT_CPU_MODEL (passthrough.h). ret may be NULL. */
 enum fit_code fit_defects_check(const struct model *m, const struct model_vm *vm, int source,
                                 int destination, struct fit_refusal *ret);
 

@@ -4,6 +4,7 @@
 #include "planner/core/constraints/fit_defects.h"
 #include "planner/core/constraints/fit_network.h"
 #include "planner/core/constraints/fit_storage.h"
+#include "planner/core/constraints/passthrough.h"
 #include "planner/core/constraints/physical_memory.h"
 #include "planner/core/model/network.h"
 #include "proto/base/text_index.h"
@@ -84,6 +85,11 @@ static void shape_key(const struct lower *l, int v, struct class_key *b)
     add_pointer(b, vm->host == vm->home ? vm->qemu : NULL);
     if (vm->cpu_model != NULL)
         add_pointer(b, from->cpu_model);
+    add_number(b, passthrough_applies(vm));
+    if (passthrough_applies(vm)) {
+        add_pointer(b, passthrough_find_signature(from));
+        add_pointer(b, passthrough_find_microcode(from));
+    }
     add_strings(b, &vm->cpu_features);
     add_strings(b, &vm->cpu_without);
     add_number(b, vm->implicit_ht);

@@ -24,9 +24,14 @@ static json_t *draw_host(struct rng *rng, const char *name)
                                         "emulated-writes"};
     static const char *const offers[] = {NULL, "accelerator:", "accelerator:kvm"};
     const char *qemu = PICK(rng, qemus), *libvirt = PICK(rng, libvirts), *fix = PICK(rng, fixes);
-    const char *offer = PICK(rng, offers);
-    return json_pack("{s:s, s:s*, s:s*, s:[s*], s:[s*]}", "name", name, "qemu", qemu, "libvirt",
-                     libvirt, "fixed_defects", fix, "offers", offer);
+    static const char *const microcodes[] = {NULL, "microcode:9", "microcode:10"};
+    static const char *const signatures[] = {NULL, "cpu-signature:6-85-4", "cpu-signature:6-85-7"};
+    const char *offer = PICK(rng, offers), *microcode = PICK(rng, microcodes);
+    const char *signature = PICK(rng, signatures);
+    json_t *features = rng_below(rng, 4) > 0 ? json_pack("[s]", "aes") : NULL;
+    return json_pack("{s:s, s:s*, s:s*, s:[s*], s:[s*, s*, s*], s:{s:o*}}", "name", name, "qemu",
+                     qemu, "libvirt", libvirt, "fixed_defects", fix, "offers", offer, microcode,
+                     signature, "cpu", "features", features);
 }
 
 static json_t *draw_vm(struct rng *rng)

@@ -386,6 +386,7 @@ static void capabilities_are_understood(void **state)
     assert_string_equal(c.emulator, "/usr/bin/qemu-system-x86_64");
     assert_true(listed(cap->machines, cap->n_machines, "pc-q35-7.2"));
     assert_true(listed(cap->offers, cap->n_offers, "clock:2600000000")); /* it cannot scale */
+    assert_true(listed(cap->offers, cap->n_offers, "cpu-signature:6-167-1"));
     assert_int_equal(cap->n_numa, 1);
     assert_int_equal(cap->numa[0]->cores, 2);
     assert_int_equal(cap->n_hugepages, 1); /* not the pages of 4 KiB, not those of which none are */
