@@ -38,13 +38,15 @@ foreach(unit skein-agent.service skein-hostd.service skein-shutdown.service skei
     install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${unit} DESTINATION ${SKEIN_UNIT_DIR}/system)
 endforeach()
 install(FILES systemd/skein-report.timer systemd/skein-report-keep.timer DESTINATION ${SKEIN_UNIT_DIR}/system)
-install(FILES systemd/skein-sleep-guard.service systemd/skein-reboot-limit.service DESTINATION ${SKEIN_UNIT_DIR}/system)
+install(FILES systemd/skein-sleep-guard.service systemd/skein-reboot-limit.service systemd/skein-poweroff-limit.service
+        DESTINATION ${SKEIN_UNIT_DIR}/system)
 # systemd finds a drop-in only below /usr, and "systemctl link" refuses its directory.
 install(CODE "
     if(CMAKE_INSTALL_PREFIX MATCHES \"^/usr\")
         get_filename_component(units \"${SKEIN_UNIT_DIR}/system\" ABSOLUTE BASE_DIR \"\${CMAKE_INSTALL_PREFIX}\")
         file(INSTALL \"${CMAKE_CURRENT_SOURCE_DIR}/systemd/sleep.target.d\" DESTINATION \"\${units}\")
         file(INSTALL \"${CMAKE_CURRENT_SOURCE_DIR}/systemd/reboot.target.d\" DESTINATION \"\${units}\")
+        file(INSTALL \"${CMAKE_CURRENT_SOURCE_DIR}/systemd/poweroff.target.d\" DESTINATION \"\${units}\")
     endif()")
 install(FILES systemd/sysusers.conf DESTINATION lib/sysusers.d RENAME skein-agent.conf)
 install(FILES agent.conf prometheus/skein.rules.yml grafana/skein.json kubevirt/skein.yaml ${CMAKE_SOURCE_DIR}/docs/openapi.json

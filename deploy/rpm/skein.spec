@@ -183,6 +183,7 @@ fi
 %{units}/skein-*
 %{units}/sleep.target.d/
 %{units}/reboot.target.d/
+%{units}/poweroff.target.d/
 %{_mandir}/man5/skein-agent.conf.5*
 %{_mandir}/man8/skein-agent.8*
 %{_mandir}/man8/skein-hostd.8*

@@ -20,7 +20,7 @@
 #define BLOCKED_MS 10000    /* ... where the planner has found no place for what is left */
 #define SILENT_MS 20000     /* ... or where there is no planner: all hosts may be going down */
 #define AGENT_STOP_MS 20000 /* TimeoutStopSec of skein-agent.service */
-/* systemd forces a power-off after 30 minutes, and libvirt needs the rest to stop the guests. */
+/* By default, systemd forces a shutdown after 30 minutes, and libvirt needs the rest. */
 #define SHUTDOWN_MS (24 * (msec)60000)
 #define LONGEST_MS (24 * (msec)3600000) /* less than TimeoutStopSec of skein-shutdown.service */
 
@@ -60,13 +60,35 @@ static bool is_queued_without_limit(const char *target)
     return strtoul(or_empty(job), NULL, 10) != 0 && starts_with(or_empty(timeout), "infinity");
 }
 
-/* A power-off may be running on a battery, so the packages lift only the limit of a reboot. */
+/* A host cannot tell that its UPS has requested a power-off: NUT sets its flag only on the primary.
+ * The service may have ended by now, so its state says nothing. */
+static bool monitors_ups(void)
+{
+    static const char *const units[] = {"nut-monitor.service", "apcupsd.service"};
+    for (size_t i = 0; i < ARRAY_SIZE(units); i++) {
+        _cleanup_(freep) char *state = read_property(units[i], "UnitFileState");
+        if (starts_with(or_empty(state), "enabled"))
+            return true;
+    }
+    return false;
+}
+
+static bool may_wait_for_long_drain(void)
+{
+    if (is_queued_without_limit("reboot.target") || is_queued_without_limit("kexec.target"))
+        return true;
+    if (is_queued_without_limit("poweroff.target") || is_queued_without_limit("halt.target"))
+        return !monitors_ups();
+    return false;
+}
+
 static struct drain_limits choose_shutdown_limits(void)
 {
-    static const char *const targets[] = {"reboot.target", "kexec.target", "poweroff.target"};
-    for (size_t i = 0; i < ARRAY_SIZE(targets); i++)
-        if (is_queued_without_limit(targets[i]))
-            return (struct drain_limits){.total = LONGEST_MS, .stall = SHUTDOWN_MS};
+    if (may_wait_for_long_drain()) {
+        puts("the shutdown waits for as long as the drain makes progress");
+        return (struct drain_limits){.total = LONGEST_MS, .stall = SHUTDOWN_MS};
+    }
+    printf("the shutdown waits at most %d minutes for the drain\n", (int)(SHUTDOWN_MS / 60000));
     return (struct drain_limits){.total = SHUTDOWN_MS};
 }
 
@@ -271,8 +293,8 @@ CLI_COMMAND(
     OPTION("--timeout TIME", a.timeout,
            "give up after this time (default: after 10m without progress); the\n"
            "command also gives up when no remaining VM can be migrated;\n"
-           "auto: after 24m, or after 24m without progress if systemd is\n"
-           "rebooting and sets no time limit"),
+           "auto: after 24m without progress, or after 24m in total if systemd\n"
+           "sets a time limit or a host with a UPS is powering off"),
     OPTION("--at-shutdown", a.at_shutdown,
            "do nothing unless systemd is shutting the machine down, and\n"
            "stop the agent after the drain"),
