@@ -6,12 +6,15 @@ import { lifetimeForWork } from './lifetime.js'
 import { card, hostLink, longTable, orderButton, vmLink } from './parts.js'
 
 /** @typedef {import('./types.js').View} View */
-/** @typedef {{host: string, vm: string | null, uuid: string, disk: string, path: string, size_mib: number, since: string, since_ms: number}} KeptCopy */
+/** @typedef {{host: string, vm: string | null, uuid: string, disk: string, path: string, size_mib: number, since: string, since_ms: number, incomplete?: boolean}} KeptCopy */
 
 const PREPARE_MIB_S = 25 // the default of skein copies --prepare
 
 /** @returns {Promise<KeptCopy[]>} */
 export const readCopies = () => callSeldom('/v1/leftovers').then(({ kept_copies: copies = [] }) => copies, () => [])
+
+/** @param {KeptCopy[]} copies */
+const mark = (copies) => copies.some((copy) => copy.incomplete) ? ' (incomplete)' : ''
 
 /** @param {View} view @param {KeptCopy} copy */
 function deleteButton(view, { host, disk, path, uuid, since_ms: since }) {
@@ -24,7 +27,7 @@ export function copiesCard(view, copies) {
   return h('div', { id: 'copies' }, copies.length > 0 && card('Kept copies',
     h('p', { class: 'small' }, 'A move to a host with a copy sends only what has changed. A copy is no backup, and Skein deletes it when its space is needed.'),
     longTable(['Disk', 'VM', 'Host', 'Size', 'Since', 'Action'], copies.map((copy) => [
-      copy.disk, copy.vm ? vmLink(copy.vm, copy.uuid) : copy.uuid, hostLink(copy.host), memory(copy.size_mib), time(copy.since), deleteButton(view, copy)]), 'disk')))
+      copy.disk, copy.vm ? vmLink(copy.vm, copy.uuid) : copy.uuid, hostLink(copy.host), memory(copy.size_mib) + mark([copy]), time(copy.since), deleteButton(view, copy)]), 'disk')))
 }
 
 /** @param {View} view @param {import('./types.js').Vm} vm @param {string} to @param {string} label */
@@ -39,6 +42,6 @@ function prepareButton(view, { name, uuid, local_disk_mib: mib = 0 }, to, label)
  */
 export function copyCell(view, vm, copies, to) {
   const there = copies.filter((copy) => copy.host === to.host)
-  const text = there.length > 0 ? `${memory(there.reduce((sum, copy) => sum + copy.size_mib, 0))}, ${time(there[0]?.since)} ` : 'none '
+  const text = there.length > 0 ? `${memory(there.reduce((sum, copy) => sum + copy.size_mib, 0))}${mark(there)}, ${time(there[0]?.since)} ` : 'none '
   return [text, to.possible && vm.state === 'running' && prepareButton(view, vm, to.host, there.length > 0 ? 'Update' : 'Prepare')]
 }

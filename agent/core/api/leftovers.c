@@ -77,11 +77,11 @@ static json_t *kept_copy_json(const struct api_context *c, const char *host,
                               const Skein__KeptCopy *copy)
 {
     msec since = sat_signed(copy->since_ms);
-    return json_pack("{s:s, s:s?, s:s?, s:s?, s:s?, s:I, s:s, s:I}", "host", host, "vm",
+    return json_pack("{s:s, s:s?, s:s?, s:s?, s:s?, s:I, s:s, s:I, s:b}", "host", host, "vm",
                      vm_lists_find_name(c, or_empty(copy->uuid)), "uuid", copy->uuid, "disk",
                      copy->name, "path", copy->path, "size_mib",
                      (json_int_t)sat_signed(copy->size_mib), "since", TIME_TEXT(since), "since_ms",
-                     (json_int_t)since);
+                     (json_int_t)since, "incomplete", copy->incomplete);
 }
 
 /* Only the leader has current reports from all hosts. */

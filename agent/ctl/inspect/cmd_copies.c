@@ -17,6 +17,11 @@ struct copies_args {
     bool deletes, prepares;
 };
 
+static char *state_cell(const json_t *copy)
+{
+    return xstrdup(json_path_is_true(copy, "incomplete") ? "incomplete" : "complete");
+}
+
 static void print_copies(FILE *to, const json_t *copies, bool wide)
 {
     static const struct table_column columns[] = {
@@ -24,6 +29,7 @@ static void print_copies(FILE *to, const json_t *copies, bool wide)
         {"VM", .path = "vm"},
         {"DISK", .path = "disk"},
         {"SIZE", .path = "size_mib", .unit = CELL_MIB},
+        {"STATE", .cell = state_cell},
         {"SINCE", .path = "since"},
         {"UUID", .path = "uuid", .wide = true},
         {"PATH", .path = "path", .wide = true},

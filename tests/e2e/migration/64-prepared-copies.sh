@@ -36,7 +36,8 @@ delete_copies() { on hv2 'rm .skein-copies/*.kept'; }
 check "a copy is prepared on the host that the planner chooses" prepares
 check "its plan has a duration" shows '.impact.duration_ms >= 2000 and .impact.duration_ms < 5000'
 check "that host has copies of both disks" wait_until 20 eval 'has_copy hv2 db.qcow2 && has_copy hv2 db.raw'
-check "which are no images" on hv2 'test -z "$(ls)"; ! qemu-img info -f qcow2 .skein-copies/*_db.qcow2.kept'
+check "which are complete" wait_until 20 omits incomplete skein_on hv1 copies
+check "and are no images" on hv2 'test -z "$(ls)"; ! qemu-img info -f qcow2 .skein-copies/*_db.qcow2.kept'
 check "the VM has stayed, without an overlay" eval 'guest_is db hv1 && has_no_overlay hv1'
 check "the history names the copy" prints "prepare-copy" skein_on hv1 history
 check "the summary counts no migration" omits "1 succeeded" skein_on hv1 summary
@@ -53,6 +54,7 @@ check "a slow preparation shows its progress" begins_slowly
 check "also in the status" prints "prepare-copy db" skein_on hv1 status
 cancel >/dev/null
 check "it can be cancelled" wait_until 20 plan_is "$(plan)" CANCELLED hv1
+check "which leaves an incomplete copy" wait_until 20 prints incomplete skein_on hv1 copies
 
 check "another one begins" begins_slowly
 preparation=$(plan)

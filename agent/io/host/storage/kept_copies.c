@@ -24,6 +24,9 @@
 /* It takes the place of the qcow2 header, the LUKS header or the partition table. */
 static const char notice[KEPT_COPIES_NOTICE_BYTES] =
     "This is not a disk image. Skein keeps it to speed up a later migration (see skein copies).\n";
+static const char incomplete_notice[KEPT_COPIES_NOTICE_BYTES] =
+    "This is not a disk image. Skein keeps it to continue an unfinished transfer (see skein "
+    "copies).\n";
 
 /* ---- names ---- */
 
@@ -109,6 +112,15 @@ static int compare_ages(const void *a, const void *b)
                                 : strcmp(x->path, y->path);
 }
 
+static bool is_incomplete(const char *path)
+{
+    char first[KEPT_COPIES_NOTICE_BYTES];
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    if (fd < 0 || read(fd, first, sizeof first) != (ssize_t)sizeof first)
+        return true;
+    return memcmp(first, notice, sizeof first) != 0;
+}
+
 void kept_copies_list(const char *directory, struct kept_copies *copies)
 {
     _cleanup_(freep) char *store = xasprintf("%s/" KEPT_COPIES_DIRECTORY, directory);
@@ -121,6 +133,7 @@ void kept_copies_list(const char *directory, struct kept_copies *copies)
         copy.device = st.st_dev;
         copy.bytes = (uint64_t)st.st_blocks * S_BLKSIZE;
         copy.since = (msec)st.st_mtime * 1000;
+        copy.is_incomplete = is_incomplete(path);
         ARRAY_APPEND(copies->items, copies->n, copies->cap, copy);
     }
     ARRAY_SORT(copies->items, copies->n, compare_ages);
@@ -138,8 +151,15 @@ static void forget_libvirt_owners(int fd)
             fremovexattr(fd, names + at);
 }
 
+/* Returns -1 with errno set. */
+static int write_notice(const char *path, const char text[KEPT_COPIES_NOTICE_BYTES])
+{
+    _cleanup_(closep) int fd = open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
+    return fd < 0 ? -1 : write_all(fd, text, KEPT_COPIES_NOTICE_BYTES);
+}
+
 /* This process may change and write only the files that it owns. Returns -1 with errno set. */
-static int disable(const char *path)
+static int disable(const char *path, const char text[KEPT_COPIES_NOTICE_BYTES])
 {
     _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
     if (fd < 0 || fchown(fd, geteuid(), getegid()) < 0)
@@ -148,11 +168,11 @@ static int disable(const char *path)
     forget_libvirt_owners(fd);
     if (fchmod(fd, PRIVATE_MODE) < 0)
         return -1;
-    _cleanup_(closep) int writer = open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
-    return writer < 0 ? -1 : write_all(writer, notice, sizeof notice);
+    return write_notice(path, text);
 }
 
-int kept_copies_add(const char *disk, const char *uuid, struct err *err)
+static int add(const char *disk, const char *uuid, const char text[KEPT_COPIES_NOTICE_BYTES],
+               struct err *err)
 {
     struct stat st;
     _cleanup_(freep) char *path = kept_copies_format_path(disk, uuid, SUFFIX);
@@ -167,9 +187,14 @@ int kept_copies_add(const char *disk, const char *uuid, struct err *err)
         return err_set(err, ERR_IO, "cannot rename %s: %s", disk, strerror(errno));
     _cleanup_(freep) char *parent = directory_of(disk);
     _cleanup_(closep) int directory = open(parent, O_RDONLY | O_CLOEXEC | O_DIRECTORY);
-    if (directory < 0 || fsync(directory) < 0 || disable(path) < 0)
+    if (directory < 0 || fsync(directory) < 0 || disable(path, text) < 0)
         unlink(path);
     return 0;
+}
+
+int kept_copies_add(const char *disk, const char *uuid, struct err *err)
+{
+    return add(disk, uuid, notice, err);
 }
 
 static void release_unwritten_space(int fd)
@@ -188,7 +213,7 @@ static void release_unwritten_space(int fd)
 
 int kept_copies_add_unfinished(const char *disk, const char *uuid, struct err *err)
 {
-    if (kept_copies_add(disk, uuid, err) < 0)
+    if (add(disk, uuid, incomplete_notice, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) char *path = kept_copies_format_path(disk, uuid, SUFFIX);
     _cleanup_(closep) int fd = open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
@@ -208,10 +233,15 @@ int kept_copies_create(const char *disk, const char *uuid, char **ret_path, stru
         unlink(path);
     _cleanup_(closep) int fd =
         open(path, O_RDONLY | O_CLOEXEC | O_CREAT | O_NOFOLLOW, PRIVATE_MODE);
-    if (fd < 0 || disable(path) < 0)
+    if (fd < 0 || disable(path, incomplete_notice) < 0)
         return err_set(err, ERR_IO, "cannot be created: %s", strerror(errno));
     *ret_path = TAKE_PTR(path);
     return 0;
+}
+
+void kept_copies_mark_complete(const char *path)
+{
+    write_notice(path, notice); /* after a failure, the copy only looks incomplete */
 }
 
 uint64_t kept_copies_measure(const char *disk, const char *uuid)
@@ -248,7 +278,7 @@ void kept_copies_take(const char *disk, const char *uuid)
     if (!kept_copies_is_private(store) || lstat(path, &st) < 0)
         return;
     /* A backup tool may have linked the file, and its other name must not change. */
-    if (!S_ISREG(st.st_mode) || st.st_nlink != 1 || disable(path) < 0) {
+    if (!S_ISREG(st.st_mode) || st.st_nlink != 1 || disable(path, notice) < 0) {
         discard(path, "a move could not use it");
         return;
     }

@@ -21,8 +21,9 @@ struct kept_copy {
     char disk[512]; /* the path that the disk had */
     char uuid[UUID_SIZE];
     dev_t device;
-    uint64_t bytes; /* that it occupies */
-    msec since;     /* wall clock */
+    uint64_t bytes;     /* that it occupies */
+    msec since;         /* wall clock */
+    bool is_incomplete; /* its last transfer was interrupted, or is still running */
 };
 
 struct kept_copies {
@@ -51,8 +52,10 @@ int kept_copies_add(const char *disk, const char *uuid, struct err *err);
  * advance, because the space that a kept copy occupies shows how much of it has arrived. */
 int kept_copies_add_unfinished(const char *disk, const char *uuid, struct err *err);
 /* Makes sure that the VM has a kept copy of this disk, which may consist of the notice alone. The
- * caller frees *ret_path. */
+ * copy is then incomplete, and the caller frees *ret_path. */
 int kept_copies_create(const char *disk, const char *uuid, char **ret_path, struct err *err);
+/* Notes that the transfer into the file from kept_copies_create() has reached its end. */
+void kept_copies_mark_complete(const char *path);
 /* Returns the space that the VM's kept copy of this disk occupies, or 0. */
 uint64_t kept_copies_measure(const char *disk, const char *uuid);
 /* Replaces the empty file at the disk's path with the VM's kept copy, which gets the owner, mode

@@ -218,6 +218,8 @@ static void *run(void *arg)
     receive(r, &result, &err);
     ZSTD_freeDCtx(TAKE_PTR(r->decompressor));
     close_files(r);
+    if (r->is_kept && err.code == ERR_OK)
+        kept_copies_mark_complete(r->file.path);
     pthread_mutex_lock(&lock);
     memcpy(r->file.version, result.version, sizeof result.version);
     memcpy(r->file.checksum, result.checksum, sizeof result.checksum);

@@ -137,6 +137,7 @@ static void report_copy(const struct kept_copy *copy, Skein__HostCapability *cap
     k->uuid = xstrdup(copy->uuid);
     CODEC_SET(k, size_mib, (copy->bytes + (1 << 20) - 1) >> 20);
     CODEC_SET(k, since_ms, (uint64_t)copy->since);
+    CODEC_SET(k, incomplete, copy->is_incomplete);
     ARRAY_PUSH(cap->kept_copies, cap->n_kept_copies, k);
 }
 

@@ -51,10 +51,19 @@ static void kept_copy_is_private_and_no_image(void **state _unused_)
     assert_int_equal(copies.n, 1);
     assert_string_equal(copies.items[0].disk, disk);
     assert_string_equal(copies.items[0].uuid, UUID);
+    assert_false(copies.items[0].is_incomplete);
 
     run("touch disk; chmod 640 disk");
     kept_copies_take(disk, UUID);
     run("test $(stat -c %a disk) = 640 && cmp -i 512 original disk");
+}
+
+static bool is_listed_as_incomplete(void)
+{
+    _cleanup_(kept_copies_done) struct kept_copies copies = {0};
+    kept_copies_list(directory, &copies);
+    assert_int_equal(copies.n, 1);
+    return copies.items[0].is_incomplete;
 }
 
 static void unfinished_copy_occupies_only_what_has_arrived(void **state _unused_)
@@ -63,6 +72,7 @@ static void unfinished_copy_occupies_only_what_has_arrived(void **state _unused_
     run("rm -f disk; fallocate -l 64M disk; dd if=original of=disk conv=notrunc,fsync status=none");
     assert_ok(kept_copies_add_unfinished(disk, UUID, &err), &err);
     assert_in_range(kept_copies_measure(disk, UUID), 1, 8 << 20);
+    assert_true(is_listed_as_incomplete());
     run("cmp -i 512 -n 1000000 original " KEPT " && rm " KEPT);
 }
 
@@ -295,6 +305,7 @@ static void prepared_copy_is_never_an_image(void **state _unused_)
     run("test ! -e disk && test $(stat -c %a " KEPT ") = 600");
     run("head -c 24 " KEPT " | grep -q 'This is not a disk image'");
     run("test $(tail -c +513 " KEPT " | tr -cd x | wc -c) = 3584");
+    assert_true(is_listed_as_incomplete());
 
     /* The receiver must close a copy whose space is needed. */
     _cleanup_(freep) char *kept = xasprintf("%s/" KEPT, directory);
