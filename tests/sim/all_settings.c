@@ -29,7 +29,6 @@ static const struct {
     {"breaker.reset_at", .ahead = 0},
     {"power.paused_until", .ahead = 4 * ALL_MINUTE_MS},
     {"storage.local", .values = {"stay", "drain", "always"}},
-    {"storage.overcommit", .values = {"refuse", "allow"}},
     {"ha.crash_restarts", .values = {"1", "3"}},
     {"ha.on_panic", .values = {"restart"}},
 };

@@ -166,11 +166,7 @@ static int check_disks(const struct api_context *c, const Skein__VmDetail *vm,
     if (migration_check(&how, err) < 0 || disk_check_choice(&move, to->capability, err) < 0 ||
         shared_files_check_return(c->view, &move, err) < 0)
         return -(int)err->code;
-    if (disk_check_move(&move, to->capability, to->vms, to->n_vms, err) < 0)
-        return -(int)err->code;
-    if (storage_allows_overcommit(state_settings(c->state)))
-        return 0;
-    return disk_check_overcommit(&move, to->capability, to->vms, to->n_vms, err);
+    return disk_check_move(&move, to->capability, to->vms, to->n_vms, err);
 }
 
 static int check_preparation(const struct api_context *c, const Skein__VmDetail *vm,

@@ -324,8 +324,6 @@ static void add_terms(struct fleet_model *fleet, const struct view *view, const 
         json_put_text(o, "storage_local",
                       storage_local_disk_rule_to_string(
                           storage_get_local_disk_rule(state_settings(state), NULL)));
-    if (state != NULL && storage_allows_overcommit(state_settings(state)))
-        json_object_set_new(o, "storage_overcommit", json_true());
 }
 
 static void add_failed_arrivals(struct fleet_model *fleet, const struct state *state, msec wall)

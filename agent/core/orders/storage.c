@@ -51,11 +51,6 @@ bool storage_move_keeps_copies(const struct step *s, const Skein__VmDetail *vm)
     return s->cluster_version >= CLUSTER_VERSION_0_8 && storage_keeps_copies(s->conf->settings, vm);
 }
 
-bool storage_allows_overcommit(const struct settings *settings)
-{
-    return storage_overcommit_setting_is_allow(settings_get(settings, STORAGE_OVERCOMMIT_KEY));
-}
-
 int storage_check_keeps_copies(const struct settings *settings, const Skein__VmDetail *vm,
                                struct err *err)
 {

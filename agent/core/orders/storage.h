@@ -34,6 +34,4 @@ bool storage_allows_migration_without_locks(const struct settings *settings,
 const char *storage_describe_missing_disk_locks(const struct settings *settings,
                                                 const Skein__VmDetail *vm);
 
-bool storage_allows_overcommit(const struct settings *settings);
-
 #endif

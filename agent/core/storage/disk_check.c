@@ -119,43 +119,14 @@ static int64_t get_space_to_keep_mib(const Skein__HostCapability *host,
     return storage_headroom_mib(total_mib, growth_mib);
 }
 
-static const Skein__DiskImage *find_moved_disk(const struct disk_move *move)
+/* The planner checks the space for a copy to another host. */
+static int check_pool_move(const struct disk_move *move, const Skein__HostCapability *host,
+                           Skein__VmDetail *const *vms, size_t n_vms, struct err *err)
 {
     const Skein__DiskImage *disk = NULL;
     for (size_t i = 0; i < move->vm->n_disks; i++)
         if (disk_is_copied(move->vm->disks[i], move->how))
             disk = move->vm->disks[i];
-    return disk;
-}
-
-int disk_check_overcommit(const struct disk_move *move, const Skein__HostCapability *host,
-                          Skein__VmDetail *const *vms, size_t n_vms, struct err *err)
-{
-    if (move->how->mode != MIGRATE_STORAGE || host == NULL)
-        return 0;
-    const Skein__DiskImage *disk = find_moved_disk(move);
-    const Skein__Pool *pool =
-        FIND_POINTER_BY_TEXT(host->storage, host->n_storage, name, move->how->pool);
-    if (disk == NULL || pool == NULL || !pool->has_free_mib)
-        return 0;
-    struct pool_usage usage = {0};
-    pool_usage_add_vms(&usage, host, pool, vms, n_vms);
-    int64_t usable = storage_usable_mib(sat_signed(pool->free_mib), sat_signed(pool->total_mib));
-    int64_t uncommitted = MAX(sat_sub(usable, usage.growth_mib), (int64_t)0);
-    if (sat_signed(disk_full_mib(disk)) <= uncommitted)
-        return 0;
-    return disk_refuse(err, FIT_STORAGE_SPACE, move, disk,
-                       "it can grow to %" PRIu64 " MiB, but pool %s has %" PRId64
-                       " MiB beyond its reserve and the growth of its thin disks; free some space, "
-                       "or run: " STORAGE_COMMAND_OVERCOMMIT,
-                       disk_full_mib(disk), pool->name, uncommitted);
-}
-
-/* The planner checks the space for a copy to another host. */
-static int check_pool_move(const struct disk_move *move, const Skein__HostCapability *host,
-                           Skein__VmDetail *const *vms, size_t n_vms, struct err *err)
-{
-    const Skein__DiskImage *disk = find_moved_disk(move);
     if (disk == NULL)
         return err_set(err, ERR_NOT_FOUND, "VM %s has no disk %s; try: virsh domblklist",
                        or_empty(move->vm->name), move->how->disks);

@@ -107,10 +107,6 @@ int disk_check_backing(const struct disk_move *move, const Skein__HostCapability
 /* All of the above, from what the destination and its VMs last reported. to may be NULL. */
 int disk_check_move(const struct disk_move *move, const Skein__HostCapability *to,
                     Skein__VmDetail *const *vms, size_t n_vms, struct err *err);
-/* Refuses a move into another pool that would leave that pool overcommitted. The caller applies the
- * setting storage.overcommit. host may be NULL. */
-int disk_check_overcommit(const struct disk_move *move, const Skein__HostCapability *host,
-                          Skein__VmDetail *const *vms, size_t n_vms, struct err *err);
 /* For a new request: refuses a list of disks that is not exactly the local ones, and a move into
  * the disk's current pool. to may be NULL. */
 int disk_check_choice(const struct disk_move *move, const Skein__HostCapability *to,

@@ -362,7 +362,6 @@ static const struct {
     {STORAGE_LOCAL_KEY, "", storage_validate_setting_value}, /* unset is like none of its values */
     {STORAGE_KEEP_COPIES_KEY, "on", storage_validate_setting_value},
     {STORAGE_UNLOCKED_KEY, "refuse", storage_validate_setting_value},
-    {STORAGE_OVERCOMMIT_KEY, "refuse", storage_validate_setting_value},
     {NOTICES_PLANS_KEY, NOTICES_PLANS_DEFAULT, summary_validate_setting},
     {SUMMARY_NIGHT_KEY, "", summary_validate_setting},
     {SUMMARY_SEND_KEY, SUMMARY_SEND_DEFAULT, summary_validate_setting},

@@ -7,9 +7,8 @@
 #include "planner/core/constraints/copy_rule.h"
 #include "planner/core/constraints/destinations.h"
 #include "planner/core/constraints/drawbacks.h"
-#include "planner/core/constraints/fit_storage.h"
 #include "planner/core/constraints/kept_room.h"
-#include "planner/core/constraints/lower_pools.h"
+#include "planner/core/constraints/lower.h"
 #include "planner/core/constraints/physical_memory.h"
 #include "proto/base/util.h"
 
@@ -22,18 +21,6 @@ static enum fit_code refuse_too_large(const char *vm, int64_t need, const char *
                need, host, whole);
     return fit_relax(ret, FIT_MEMORY, "memory_mib", lack, NULL,
                      "add %" PRId64 " MiB of memory to %s, or make %s smaller", lack, host, vm);
-}
-
-static bool involves_thin_disks(const struct model *m, int vm, int host)
-{
-    const struct model_host *h = &m->hosts[host];
-    for (int i = 0; i < m->vms[vm].n_files; i++)
-        if (m->vms[vm].files[i].growth_mib > 0)
-            return true;
-    for (int i = 0; i < h->n_storage; i++)
-        if (fit_pool_growth_mib(m, h, &h->storage[i]) > 0)
-            return true;
-    return false;
 }
 
 static enum fit_code explain_room(struct lower *l, const struct state *s, int vm, int host, int r,
@@ -81,8 +68,6 @@ static enum fit_code explain_room(struct lower *l, const struct state *s, int vm
         return fit_relax(ret, c, "load", lack, NULL, "free %.1f %s of headroom on %s",
                          (double)lack / 1000, unit, name);
     case LOWER_DISK:
-        if (lower_counts_full_disks(l) && involves_thin_disks(l->m, vm, host))
-            return fit_refuse_overcommit(who, name, need, room, ret);
         return fit_refuse_copy_space(who, name, need, room, ret);
     default:
         c = fit_refuse(ret, FIT_HUGEPAGES,

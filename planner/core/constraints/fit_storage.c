@@ -140,45 +140,6 @@ static int64_t copied_into_mib(const struct model_vm *vm, const struct model_hos
     return mib;
 }
 
-static int64_t growth_in_pool_mib(const struct model_vm *vm, const struct model_host *h,
-                                  const struct model_storage *pool)
-{
-    int64_t mib = 0;
-    for (const struct model_file *file = vm->files; file < vm->files + vm->n_files; file++)
-        if (file->growth_mib > 0 && fit_files_find_pool(file, h) == pool)
-            mib = sat_add(mib, file->growth_mib);
-    return mib;
-}
-
-int64_t fit_pool_growth_mib(const struct model *m, const struct model_host *h,
-                            const struct model_storage *pool)
-{
-    int64_t mib = 0;
-    for (int i = 0; i < h->n_vms; i++)
-        mib = sat_add(mib, growth_in_pool_mib(&m->vms[h->vms[i]], h, pool));
-    return mib;
-}
-
-int64_t fit_pool_uncommitted_mib(const struct model *m, const struct model_host *h,
-                                 const struct model_storage *pool)
-{
-    return sat_sub(fit_pool_usable_mib(pool), fit_pool_growth_mib(m, h, pool));
-}
-
-enum fit_code fit_refuse_overcommit(const char *vm, const char *host, int64_t needed_mib,
-                                    int64_t uncommitted_mib, struct fit_refusal *ret)
-{
-    int64_t lack = sat_sub(needed_mib, uncommitted_mib);
-    fit_refuse(ret, FIT_STORAGE_SPACE,
-               "the local disks of %s can grow to %" PRId64 " MiB, %s has %" PRId64
-               " beyond the pool's reserve and the growth of its own thin disks",
-               vm, needed_mib, host, MAX(uncommitted_mib, 0));
-    return fit_relax(ret, FIT_STORAGE_SPACE, "disk_mib", lack, NULL,
-                     "free at least %" PRId64 " MiB of disk on %s, or allow overcommitted pools "
-                     "(" STORAGE_COMMAND_OVERCOMMIT ")",
-                     lack, host);
-}
-
 enum fit_code fit_check_copy_space(const struct model *m, const struct model_vm *vm,
                                    const struct model_host *h, struct fit_refusal *ret)
 {
@@ -193,12 +154,6 @@ enum fit_code fit_check_copy_space(const struct model *m, const struct model_vm 
         if (mib > fit_pool_usable_mib(pool))
             return fit_refuse_copy_space(vm_label(vm), h->name, mib, fit_pool_usable_mib(pool),
                                          ret);
-        if (mib <= 0 || m->storage_overcommit == TRI_YES)
-            continue;
-        int64_t full_mib = sat_add(mib, growth_in_pool_mib(vm, h, pool));
-        int64_t uncommitted_mib = fit_pool_uncommitted_mib(m, h, pool);
-        if (full_mib > uncommitted_mib)
-            return fit_refuse_overcommit(vm_label(vm), h->name, full_mib, uncommitted_mib, ret);
     }
     return FIT_OK;
 }
@@ -275,6 +230,16 @@ enum fit_code fit_check_storage(const struct model *m, const struct model_vm *vm
     return FIT_OK;
 }
 
+static int64_t growth_in_pool_mib(const struct model_vm *vm, const struct model_host *h,
+                                  const struct model_storage *pool)
+{
+    int64_t mib = 0;
+    for (const struct model_file *file = vm->files; file < vm->files + vm->n_files; file++)
+        if (file->growth_mib > 0 && fit_files_find_pool(file, h) == pool)
+            mib = sat_add(mib, file->growth_mib);
+    return mib;
+}
+
 enum fit_code fit_check_copy_headroom(const struct model *m, const struct model_vm *vm,
                                       const struct model_host *h, struct fit_refusal *ret)
 {
@@ -282,7 +247,8 @@ enum fit_code fit_check_copy_headroom(const struct model *m, const struct model_
         int64_t mib = copied_into_mib(vm, h, pool), growth_mib = growth_in_pool_mib(vm, h, pool);
         if (mib == 0)
             continue;
-        growth_mib = sat_add(growth_mib, fit_pool_growth_mib(m, h, pool));
+        for (int i = 0; i < h->n_vms; i++)
+            growth_mib = sat_add(growth_mib, growth_in_pool_mib(&m->vms[h->vms[i]], h, pool));
         int64_t usable = sat_sub(pool->free_mib, storage_headroom_mib(pool->total_mib, growth_mib));
         if (mib > usable)
             return fit_refuse_copy_space(vm_label(vm), h->name, mib, usable, ret);

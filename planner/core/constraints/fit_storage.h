@@ -13,17 +13,7 @@ enum fit_code fit_check_storage(const struct model *m, const struct model_vm *vm
 enum fit_code fit_check_local_disk(const struct model *m, const struct model_vm *vm,
                                    const struct model_host *h, const struct model_host *from,
                                    bool copy_storage, struct fit_refusal *ret);
-/* Returns the space that the thin disks of h's VMs can still take in its pool. */
-int64_t fit_pool_growth_mib(const struct model *m, const struct model_host *h,
-                            const struct model_storage *pool);
-/* Returns the usable space without that growth, which is negative in an overcommitted pool. */
-int64_t fit_pool_uncommitted_mib(const struct model *m, const struct model_host *h,
-                                 const struct model_storage *pool);
-enum fit_code fit_refuse_overcommit(const char *vm, const char *host, int64_t needed_mib,
-                                    int64_t uncommitted_mib, struct fit_refusal *ret);
-
-/* Checks that h's pools have space for this VM's copies alone, at their full size unless the model
- * allows overcommitted pools. A search counts the space itself. */
+/* Checks that h's pools have space for this VM's copies alone. A search counts the space itself. */
 enum fit_code fit_check_copy_space(const struct model *m, const struct model_vm *vm,
                                    const struct model_host *h, struct fit_refusal *ret);
 /* The same, but the copies must also leave the headroom for thin disks (storage_rule.h). */

@@ -52,7 +52,7 @@ static void set_demand(struct lower *l, int v)
     if (l->p->vm_load != NULL && l->p->vm_load[v] != QUANTITY_UNKNOWN)
         d[LOWER_LOAD] = l->p->vm_load[v];
     if (vm->local_disk_mib != QUANTITY_UNKNOWN)
-        d[LOWER_DISK] = lower_get_vm_disk_demand_mib(l, vm);
+        d[LOWER_DISK] = vm->local_disk_mib;
 }
 
 static int64_t free_pages(const struct model_host *h, int64_t kib)
@@ -203,14 +203,10 @@ static void survey_vms(struct lower *l)
 static int64_t free_disk(const struct lower *l, const struct model_host *h)
 {
     int64_t least = INT64_MAX;
-    const struct model_storage *last = NULL; /* most kinds have the same target */
     for (int k = 0; k < l->n_disk_kinds; k++) {
         const struct model_storage *s = fit_copy_target(l->m, &l->m->vms[l->disk_kinds[k]], h);
-        if (s == NULL || s == last)
-            continue;
-        last = s;
-        int64_t usable = lower_get_usable_space_mib(l, h, s, LOWER_DISK);
-        least = MIN(least, usable);
+        if (s != NULL)
+            least = MIN(least, lower_get_usable_space_mib(l, s, LOWER_DISK));
     }
     return least == INT64_MAX ? 0 : least;
 }

@@ -1,7 +1,6 @@
 #include "planner/core/constraints/lower_pools.h"
 
 #include "planner/core/constraints/fit_files.h"
-#include "planner/core/constraints/fit_storage.h"
 #include "planner/core/model/storage_rule.h"
 #include "proto/base/texts.h"
 #include "proto/base/units.h"
@@ -62,21 +61,12 @@ static void add_growth(struct lower *l, const struct model_vm *vm)
     }
 }
 
-static bool is_emergency(const struct lower *l)
-{
-    /* Only a cooling failure lifts the rules for automatic work from a thermal policy. */
-    return l->p->mode == PLANNER_RESTART ||
-           (text_is(l->p->job_class, "thermal") && !l->m->is_automatic);
-}
-
-bool lower_counts_full_disks(const struct lower *l)
-{
-    return l->m->storage_overcommit != TRI_YES && !is_emergency(l);
-}
-
 static bool keeps_headroom(const struct lower *l)
 {
-    if (is_emergency(l) || lower_counts_full_disks(l))
+    if (l->p->mode == PLANNER_RESTART)
+        return false;
+    /* Only a cooling failure lifts the rules for automatic work from a thermal policy. */
+    if (text_is(l->p->job_class, "thermal") && !l->m->is_automatic)
         return false;
     /* A user has asked for this copy, or the disk returns to where it was. */
     return l->p->mode != PLANNER_MOVES || l->m->is_automatic;
@@ -92,26 +82,11 @@ void lower_add_storage_pool_resources(struct lower *l)
             add_growth(l, vm);
 }
 
-int64_t lower_get_usable_space_mib(const struct lower *l, const struct model_host *h,
-                                   const struct model_storage *pool, int resource)
+int64_t lower_get_usable_space_mib(const struct lower *l, const struct model_storage *pool,
+                                   int resource)
 {
-    if (lower_counts_full_disks(l))
-        return MAX(fit_pool_uncommitted_mib(l->m, h, pool), (int64_t)0);
     int64_t headroom_mib = storage_headroom_mib(pool->total_mib, l->pools[resource].growth_mib);
     return pool->free_mib > headroom_mib ? pool->free_mib - headroom_mib : 0;
-}
-
-static int64_t get_counted_growth_mib(const struct lower *l, const struct model_file *file)
-{
-    return lower_counts_full_disks(l) ? MAX(file->growth_mib, (int64_t)0) : 0;
-}
-
-int64_t lower_get_vm_disk_demand_mib(const struct lower *l, const struct model_vm *vm)
-{
-    int64_t mib = vm->local_disk_mib;
-    for (int i = 0; i < vm->n_files; i++)
-        mib = sat_add(mib, get_counted_growth_mib(l, &vm->files[i]));
-    return mib;
 }
 
 void lower_set_vm_storage_pool_demand(const struct lower *l, const struct model_vm *vm,
@@ -122,8 +97,7 @@ void lower_set_vm_storage_pool_demand(const struct lower *l, const struct model_
     demand[LOWER_DISK] = 0;
     for (int i = 0; i < vm->n_files; i++) {
         int r = find_resource(l, vm, &vm->files[i], l->first_limit);
-        demand[r >= 0 ? r : LOWER_DISK] +=
-            vm->files[i].mib + get_counted_growth_mib(l, &vm->files[i]);
+        demand[r >= 0 ? r : LOWER_DISK] += vm->files[i].mib;
     }
 }
 
@@ -146,5 +120,5 @@ int64_t lower_get_storage_pool_free_mib(const struct lower *l, const struct mode
     }
     if (least == NULL)
         least = other;
-    return least != NULL ? lower_get_usable_space_mib(l, h, least, resource) : 0;
+    return least != NULL ? lower_get_usable_space_mib(l, least, resource) : 0;
 }

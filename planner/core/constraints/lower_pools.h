@@ -10,15 +10,11 @@
 
 /* Adds a resource for each pool, from index l->first_pool. l->disk_kinds must be filled first. */
 void lower_add_storage_pool_resources(struct lower *l);
-/* Returns true if thin disks count with their full size, so that the plan overcommits no pool. */
-bool lower_counts_full_disks(const struct lower *l);
-/* Returns the space that the plan may take from h's pool of this resource. If pools may be
- * overcommitted, a user's migration, a return and an emergency leave the reserve, and all other
- * plans leave headroom for thin disks (storage_rule.h). */
-int64_t lower_get_usable_space_mib(const struct lower *l, const struct model_host *h,
-                                   const struct model_storage *pool, int resource);
-/* Returns the VM's demand of LOWER_DISK. The size of its local disks must be known. */
-int64_t lower_get_vm_disk_demand_mib(const struct lower *l, const struct model_vm *vm);
+/* Returns the space that the plan may take from a pool of this resource. A user's migration, a
+ * return and an emergency leave the reserve, and all other plans leave headroom for thin disks
+ * (storage_rule.h). */
+int64_t lower_get_usable_space_mib(const struct lower *l, const struct model_storage *pool,
+                                   int resource);
 /* Moves the VM's demand from LOWER_DISK to the pools. */
 void lower_set_vm_storage_pool_demand(const struct lower *l, const struct model_vm *vm,
                                       int64_t *demand);

@@ -395,7 +395,6 @@ struct model {
     int n_rules;
     struct model_limits limits; /* defaults 5, 1, 2, 0 where absent */
     enum storage_local storage_local;
-    enum tri storage_overcommit; /* TRI_YES: a copy may overcommit a pool (storage_rule.h) */
     bool policy_copies; /* derived: the plan is for a policy with the option copy_storage */
     bool saves_power;   /* derived: the plan is for a policy with the goal consolidate */
     struct model_strings movable_networks; /* the setting network.movable */

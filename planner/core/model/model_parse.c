@@ -210,7 +210,6 @@ static const struct field top_fields[] = {
     {"rules", FIELD_CALL, 0, READ_WITH(refuse_streamed)},
     {"limits", FIELD_GROUP, offsetof(struct model, limits), GROUP_OF(limit_fields)},
     {"storage_local", FIELD_CALL, 0, READ_WITH(read_storage_local)},
-    {"storage_overcommit", FIELD_BOOL, offsetof(struct model, storage_overcommit), NULL},
     {"movable_networks", FIELD_STRINGS, offsetof(struct model, movable_networks), NULL},
     {"external", FIELD_VALUES, offsetof(struct model, external), NULL},
     {"history", FIELD_ANY, 0, NULL},

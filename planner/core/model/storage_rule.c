@@ -54,11 +54,6 @@ const char *storage_local_disk_rule_to_string(enum storage_local rule)
     return local_names[rule];
 }
 
-bool storage_overcommit_setting_is_allow(const char *text)
-{
-    return text != NULL && strcasecmp(text, "allow") == 0;
-}
-
 bool storage_is_setting_key(const char *key)
 {
     return strcmp(key, STORAGE_LOCAL_KEY) == 0 || strcmp(key, STORAGE_UNLOCKED_KEY) == 0 ||

@@ -12,13 +12,11 @@
 #define STORAGE_LOCAL_KEY "storage.local"
 #define STORAGE_UNLOCKED_KEY "storage.unlocked"
 #define STORAGE_KEEP_COPIES_KEY "storage.keep_copies"
-#define STORAGE_OVERCOMMIT_KEY "storage.overcommit" /* only a cluster setting */
 
 /* The commands that error messages suggest for changing these settings. */
 #define STORAGE_COMMAND_DRAIN "skein config set " STORAGE_LOCAL_KEY " drain"
 #define STORAGE_COMMAND_ALWAYS "skein config set " STORAGE_LOCAL_KEY " always"
 #define STORAGE_COMMAND_UNLOCKED "skein config set " STORAGE_UNLOCKED_KEY " allow"
-#define STORAGE_COMMAND_OVERCOMMIT "skein config set " STORAGE_OVERCOMMIT_KEY " allow"
 
 /* The values of storage.local, which say which plans may copy a VM's local disks. */
 enum storage_local {
@@ -37,10 +35,6 @@ storage_local_disk_rule_to_string(enum storage_local rule); /* NULL if the rule 
 
 /* Returns true if the text is NULL or means "on". An unknown word means "off". */
 bool storage_keep_copies_setting_is_on(const char *text);
-
-/* A pool is overcommitted if its thin disks can grow into its reserve. Returns true if the text,
- * which may be NULL, allows a copy that leaves its pool so. */
-bool storage_overcommit_setting_is_allow(const char *text);
 
 bool storage_is_setting_key(const char *key);
 /* Validates the value of one of these settings. The error message lists the valid values. */
@@ -66,9 +60,10 @@ bool storage_local_allows_copy(enum storage_local rule, const struct storage_job
 
 /* Returns the space that a copy must leave free. A negative size is unknown. */
 int64_t storage_reserve_mib(int64_t total_mib);
-/* Returns the space that a copy leaves free if Skein has chosen the pool and may overcommit it: the
- * reserve, or more if the pool's thin disks can grow by more. Few guests fill their disks, so this
- * is at most three reserves. A pool with less space is reported as filling up. */
+/* Returns the space that a copy leaves free if Skein has chosen the pool: the reserve, or more if
+ * the pool's thin disks can grow by more. Few guests fill their disks and most pools are
+ * overcommitted, so this is at most three reserves. A pool with less space is reported as filling
+ * up. */
 int64_t storage_headroom_mib(int64_t total_mib, int64_t growth_mib);
 /* Returns the space that copies may take from a pool, which is 0 if its free space is unknown. */
 int64_t storage_usable_mib(int64_t free_mib, int64_t total_mib);

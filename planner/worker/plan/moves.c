@@ -337,10 +337,6 @@ int planning_handle_migration_request(const struct planning *p, json_t **ret, st
     struct model_vm *first = &x.model->vms[x.moves[0].vm];
     if (x.how.accepted != 0) /* only a request for one VM has parameters */
         fit_accept_losses(first, x.how.accepted);
-    /* A disk that returns only takes back the space that a user has given to it. The class "safety"
-     * is the return of a guest that has stopped answering. */
-    if (has_class(p, "restore") || has_class(p, "rollback") || has_class(p, "safety"))
-        x.model->storage_overcommit = TRI_YES;
     /* A VM that was migrated offline and is still shut off is also rolled back offline. */
     if (has_class(p, "rollback") && x.n == 1 && first->state == VM_STOPPED)
         x.how = (struct migration_choice){.mode = MIGRATE_OFFLINE};

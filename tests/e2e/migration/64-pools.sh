@@ -37,9 +37,6 @@ virsh_on hv1 attach-disk web $POOL/data vdb --subdriver qcow2 --cache none --liv
 check "host show lists the pool with its size" wait_until 30 shows "ssd +local +[0-9]+ MiB" hv2 host show hv2
 check "vm show lists the disk with its size" wait_until 30 shows "vdb +1 GiB .* ssd " hv1 vm show web
 
-check "a thin disk that could outgrow the pool is refused" refuses_migration 30 hv1 "storage.overcommit allow" --copy-storage web hv2
-check "unless an admin allows that" skein_on hv1 config set storage.overcommit allow --yes $(as admin)
-
 old_device=$(device)
 lab kill hv2 agent
 on hv2 "umount ssd"

@@ -12,8 +12,7 @@ enum { SOURCE, IDLE, BUSY };
     "'offers':['directory:local /images'],"                                                        \
     "'storage':[{'name':'local','shared':false,'total_mib':1000,'free_mib':%d}]}"
 
-/* The VM has 100 MiB of data. The idle host is the better one, except for its pool. Pools may
- * be overcommitted. */
+/* The VM has 100 MiB of data. The idle host is the better one, except for its pool. */
 static struct model *make_model(const char *state, int idle_free_mib, int growth_mib)
 {
     struct err err;
@@ -29,7 +28,6 @@ static struct model *make_model(const char *state, int idle_free_mib, int growth
     for (char *c = text; (c = strchr(c, '\'')) != NULL;)
         *c = '"';
     assert_ok(model_parse(text, strlen(text), &m, &err), &err);
-    m->storage_overcommit = TRI_YES;
     return m;
 }
 
@@ -119,62 +117,6 @@ static void an_offline_copy_keeps_the_reserve(void **state _unused_)
     assert_int_equal(fit_offline(m, 0, IDLE, true, NULL), FIT_STORAGE_SPACE);
 }
 
-#define THIN_VM                                                                                    \
-    "{'name':'%s','host':'%s','state':'%s','vcpus':1,'memory_mib':64,'storage':['local'],"         \
-    "'local_disk_mib':100,'files':[{'disk':'vda','path':'/images/"                                 \
-    "%s','mib':100,'growth_mib':200}]}"
-
-/* Each disk can grow to 300 MiB. The source has two, and the idle host one that is shut off. */
-static struct model *make_thin_model(const char *state, int free_mib, const char *members)
-{
-    struct err err;
-    struct model *m = NULL;
-    _cleanup_(freep) char *text =
-        xasprintf("{'schema':'skein.snapshot/1',%s'hosts':[" HOST "," HOST "],"
-                  "'vms':[" THIN_VM "," THIN_VM "," THIN_VM "]}",
-                  members, "h0", 900, "h1", free_mib, "a", "h0", state, "a", "b", "h0", state, "b",
-                  "c", "h1", "stopped", "c");
-    for (char *c = text; (c = strchr(c, '\'')) != NULL;)
-        *c = '"';
-    assert_ok(model_parse(text, strlen(text), &m, &err), &err);
-    return m;
-}
-
-static int count_thin_moves(enum planner_mode mode, int free_mib, const char *members)
-{
-    struct err err;
-    int source = SOURCE;
-    const struct planner_move request = {.vm = 0, .to = IDLE};
-    _cleanup_(model_freep) struct model *m = make_thin_model("running", free_mib, members);
-    _cleanup_(planner_result_freep) struct planner_result *r = NULL;
-    struct planner_problem p = {.model = m, .mode = mode, .copy_storage = true};
-    if (mode == PLANNER_MOVES) {
-        p.moves = &request;
-        p.n_moves = 1;
-    } else {
-        p.sources = &source;
-        p.n_sources = 1;
-    }
-    assert_ok(planner_run(&p, &r, &err), &err);
-    for (int i = 0; i < r->n_refusals; i++)
-        assert_non_null(strstr(r->refusals[i].why.relax, "storage.overcommit allow"));
-    return r->n_actions;
-}
-
-static void by_default_no_copy_overcommits_a_pool(void **state _unused_)
-{
-    assert_int_equal(count_thin_moves(PLANNER_DRAIN, 850, ""), 2);
-    assert_int_equal(count_thin_moves(PLANNER_DRAIN, 849, ""), 1);
-    assert_int_equal(count_thin_moves(PLANNER_MOVES, 550, ""), 1);
-    assert_int_equal(count_thin_moves(PLANNER_MOVES, 549, ""), 0);
-    assert_int_equal(count_thin_moves(PLANNER_DRAIN, 549, "'storage_overcommit':true,"), 2);
-    for (int free_mib = 549; free_mib <= 550; free_mib++) {
-        _cleanup_(model_freep) struct model *m = make_thin_model("stopped", free_mib, "");
-        assert_int_equal(fit_offline(m, 0, IDLE, true, NULL),
-                         free_mib == 550 ? FIT_OK : FIT_STORAGE_SPACE);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -184,7 +126,6 @@ int main(void)
         cmocka_unit_test(only_an_emergency_takes_the_headroom_of_thin_disks),
         cmocka_unit_test(a_drained_shut_off_vm_leaves_the_headroom),
         cmocka_unit_test(an_offline_copy_keeps_the_reserve),
-        cmocka_unit_test(by_default_no_copy_overcommits_a_pool),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

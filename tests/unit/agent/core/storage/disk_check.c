@@ -382,13 +382,6 @@ static void pool_moves(void **state)
     assert_string_equal(check(&f), "STORAGE_SPACE");
     pool.free_mib = 20;
     assert_string_equal(check(&f), "");
-    const struct disk_move move = {&f.vm, &f.how, "hv2", NULL};
-    struct err err = {0};
-    pool.free_mib = 104; /* by default, the reserve and the whole disk must fit */
-    assert_true(disk_check_overcommit(&move, &f.to, NULL, 0, &err) < 0);
-    assert_non_null(strstr(err.msg, "storage.overcommit allow"));
-    pool.free_mib = 105;
-    assert_int_equal(disk_check_overcommit(&move, &f.to, NULL, 0, &err), 0);
     pool.free_mib = 5;
     pool.total_mib = 0;
     pool.no_holes = 1;
