@@ -298,6 +298,12 @@ static unsigned count_by_hand(const struct reserve *r, const struct step *s)
     return n;
 }
 
+static int refuse_second_reservation(const Skein__JournalRecord *first, struct err *err)
+{
+    return err_set(err, ERR_CONFLICT, "%s already has a reservation on this host for action %s/%s",
+                   first->vm, first->plan, first->action);
+}
+
 static int check_others(const struct reserve *r, const struct step *s, const struct plan_move *move,
                         struct err *err)
 {
@@ -311,11 +317,13 @@ static int check_others(const struct reserve *r, const struct step *s, const str
         bool arrived = is_here == TRI_YES && reserve_takes_room(here) &&
                        here->state != SKEIN__VM_STATE__VM_INCOMING;
         bool has_failed = is_here == TRI_NO && r->holds[i]->was_incoming;
-        bool is_replaced = move->definition_digest != NULL && !is_start(record);
-        if (strcmp(record->uuid, move->uuid) == 0 && !is_replaced)
-            return err_set(err, ERR_CONFLICT,
-                           "%s already has a reservation on this host for action %s/%s", move->vm,
-                           record->plan, record->action);
+        if (strcmp(record->uuid, move->uuid) == 0) {
+            bool replaces = move->definition_digest != NULL ||
+                            (move->type == PLAN_MIGRATE && reserve_is_held(r->holds[i]));
+            if (!replaces || is_start(record))
+                return refuse_second_reservation(record, err);
+            continue; /* end_earlier_migration() decides */
+        }
         inflow += !arrived && !has_failed && !is_start(record) && !is_preparation(r->holds[i]);
     }
     unsigned overlap = move->how.link_mbps > 0; /* see driving/links.c */
@@ -479,23 +487,34 @@ static void hold_admit(struct reserve *r, struct step *s, struct hold *h, const 
     hold_job(s, h, HV_ADMIT);
 }
 
-/* The voters confirm a restart only if the VM runs nowhere, so its migration cannot arrive. */
-static void drop_replaced_migration(struct reserve *r, struct step *s, const struct hold *start)
+/* A source that fails forgets its reservation. The voters confirm a restart only if the VM runs
+ * nowhere, so the earlier migration cannot arrive. A later migration only proves that the earlier
+ * action has ended, so it waits until the hypervisor has confirmed that nothing is arriving. */
+static int end_earlier_migration(struct reserve *r, struct step *s, const struct hold *later,
+                                 struct err *err)
 {
-    for (size_t i = 0; is_start(start->record) && i < r->n; i++) {
+    for (size_t i = r->n; i-- > 0;) { /* from the end, as in reserve_tick() */
         struct hold *h = r->holds[i];
-        if (is_start(h->record) || strcmp(h->record->uuid, start->record->uuid) != 0)
+        if (h == later || is_start(h->record) || strcmp(h->record->uuid, later->record->uuid) != 0)
             continue;
+        if (!is_start(later->record)) {
+            h->deadline_mono = MIN(h->deadline_mono, s->now.mono);
+            return refuse_second_reservation(h->record, err);
+        }
         hold_drop(r, s, h, "the VM is restarted instead");
-        return;
     }
+    return 0;
 }
 
 /* Counted on what the hypervisor says now: what was observed a moment ago may lack a VM that has
  * arrived since and whose reservation is released. */
 static void hold_confirmed(struct reserve *r, struct step *s, struct hold *h)
 {
-    drop_replaced_migration(r, s, h);
+    struct err err = {0};
+    if (end_earlier_migration(r, s, h, &err) < 0) {
+        hold_refuse(r, s, h, &err);
+        return;
+    }
     confirm_free(TAKE_PTR(h->confirm));
     h->state = is_preparation(h) ? HOLD_ADMIT : HOLD_OBSERVE;
     hold_job(s, h, is_preparation(h) ? HV_ADMIT : HV_OBSERVE);

@@ -77,6 +77,24 @@ static void it_does_not_expire_under_an_arriving_domain(void **state)
     attempt_done(&t);
 }
 
+static void a_later_move_ends_a_forgotten_reservation_unless_its_vm_arrives(void **state _unused_)
+{
+    for (int arrives = 0; arrives <= 1; arrives++) {
+        struct attempt t;
+        attempt_init(&t);
+        reserve_vm2(&t);
+        replace_copy(&held(&t)->record->plan, "earlier");
+        if (arrives)
+            t.w.doms[2][1] = (struct dom){.present = true, .state = SKEIN__VM_STATE__VM_INCOMING};
+        reserve_vm2(&t);
+        assert_int_equal(t.w.last_reply.code, ERR_CONFLICT);
+        reserve_vm2(&t);
+        assert_int_equal(t.w.last_reply.code, arrives ? ERR_CONFLICT : ERR_OK);
+        assert_string_equal(held(&t)->record->plan, arrives ? "earlier" : t.w.plan);
+        attempt_done(&t);
+    }
+}
+
 static void send_release(struct attempt *t, int from, const char *id)
 {
     Skein__ReleaseReservation release = SKEIN__RELEASE_RESERVATION__INIT;
@@ -373,6 +391,7 @@ int main(void)
         cmocka_unit_test(a_reservation_is_held_answered_again_and_expires),
         cmocka_unit_test(a_restarted_destination_still_holds_it),
         cmocka_unit_test(it_does_not_expire_under_an_arriving_domain),
+        cmocka_unit_test(a_later_move_ends_a_forgotten_reservation_unless_its_vm_arrives),
         cmocka_unit_test(only_its_source_releases_it),
         cmocka_unit_test(what_starts_with_its_host_does_so_here),
         cmocka_unit_test(it_is_asked_until_the_hypervisor_agrees),
