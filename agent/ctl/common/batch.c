@@ -15,8 +15,10 @@
 bool cluster_is_upgrading(const struct cli *cli)
 {
     _cleanup_json_ json_t *status = fetch_optional(cli, "/v1/status");
-    const char *version = text_at(status, "cluster_version.version");
-    return version == NULL || text_is(version, cluster_version_name(CLUSTER_VERSION_0_7));
+    if (status != NULL && json_object_get(status, "cluster_version") == NULL)
+        return true; /* an agent of 0.7.0 */
+    return json_path_equals(status, "cluster_version.version",
+                            cluster_version_name(CLUSTER_VERSION_0_7));
 }
 
 json_t *batch_add(json_t *steps, const char *route, json_t *command)

@@ -4,7 +4,7 @@
 
 #include "agent/ctl/common/sign.h"
 
-/* Returns true unless the cluster is known to have version 0.8, which a batch requires. */
+/* Returns true only if the cluster is known to be on version 0.7, which refuses a batch. */
 bool cluster_is_upgrading(const struct cli *cli);
 
 /* Appends {"route", "command"} to the steps, and returns that step. Takes command. For a longer

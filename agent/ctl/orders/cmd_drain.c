@@ -1,9 +1,9 @@
 /* skein drain: a signed order to empty hosts, what stands in its way, and how far it is. */
+#include "agent/ctl/common/batch.h"
 #include "agent/ctl/common/command_check.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/dry_run.h"
-#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/drain_schedule.h"
@@ -18,7 +18,6 @@
 #include "proto/base/failure_domain.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
-#include "proto/cluster_version.h"
 
 #define DEADLINE_MAX_S (30 * 86400)
 #define CONCURRENCY_MAX 1000
@@ -241,17 +240,6 @@ static int start(const struct cli *cli, struct drain_args *a, const struct drain
     return follow(a, watch, &approval, preview, err);
 }
 
-/* Only a cluster that is known to be on version 0.7 has none, and it would refuse their deletion.
- */
-static bool may_have_kept_copies(const struct cli *cli)
-{
-    _cleanup_json_ json_t *status = fetch_optional(cli, "/v1/status");
-    if (status != NULL && json_object_get(status, "cluster_version") == NULL)
-        return false; /* an agent of 0.7.0 */
-    return !json_path_equals(status, "cluster_version.version",
-                             cluster_version_name(CLUSTER_VERSION_0_7));
-}
-
 static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL, *preview = NULL;
@@ -269,7 +257,7 @@ static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
         (rc = drain_preview(cli, &hosts, (unsigned)a->n_concurrency, &a->fallbacks,
                             a->include_shut_off, &preview, err)) < 0)
         return rc;
-    a->deletes_copies = a->include_shut_off && may_have_kept_copies(cli);
+    a->deletes_copies = a->include_shut_off && !cluster_is_upgrading(cli);
     if (a->schedule != NULL && !a->sign.dry_run)
         return drain_schedule_submit(cli, &a->sign, command_of(a, &hosts), a->schedule, preview,
                                      err);
