@@ -68,6 +68,15 @@ int run_end(struct run *run, char **ret_out, char **ret_errors)
     return status;
 }
 
+char *run_read_output(const char *const argv[])
+{
+    char *output = NULL;
+    struct run run;
+    if (run_start(argv, NULL, 0, &run, &(struct err){0}) == 0)
+        run_end(&run, &output, NULL);
+    return output;
+}
+
 int run_program(const char *const argv[], const char *input, char **ret_out, struct err *err)
 {
     struct run run;

@@ -25,6 +25,8 @@ int run_end_bytes(struct run *run, char **ret_out, size_t *ret_len);
 
 /* Both at once. ERR_IO with the program's last words, unless it ends with 0. */
 int run_program(const char *const argv[], const char *input, char **ret_out, struct err *err);
+/* Returns the output whatever the exit status, or NULL. The caller frees it. */
+char *run_read_output(const char *const argv[]);
 /* Does it end with 0? */
 bool run_succeeds(const char *const argv[]);
 

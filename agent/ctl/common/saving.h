@@ -11,7 +11,5 @@ struct model *standby_fetch_cluster_snapshot(const struct cli *cli);
 
 /* Returns how the snapshot's policies prevent all saving, or else NULL. The caller frees it. */
 char *standby_explain_policy_veto(json_t *snapshot);
-/* The same for the running cluster. */
-char *standby_fetch_policy_veto(const struct cli *cli);
 
 #endif

@@ -59,12 +59,3 @@ char *standby_explain_policy_veto(json_t *snapshot)
                      "\"consolidate\"",
                      refusal);
 }
-
-char *standby_fetch_policy_veto(const struct cli *cli)
-{
-    _cleanup_json_ json_t *snapshot = NULL;
-    struct err ignored;
-    if (cli_call(cli, "/v1/snapshot", NULL, &snapshot, &ignored) < 0)
-        return NULL;
-    return standby_explain_policy_veto(snapshot);
-}

@@ -1,7 +1,7 @@
 #include "agent/ctl/common/vm_find.h"
 
 #include "agent/ctl/show/text.h"
-#include "proto/base/util.h"
+#include "proto/base/suggest.h"
 #include "proto/canon.h"
 
 static int not_found(const json_t *list, const char *word, struct err *err)
@@ -11,10 +11,8 @@ static int not_found(const json_t *list, const char *word, struct err *err)
     JSON_EACH (vm, list)
         if (text_at(vm, "name") != NULL)
             names[n++] = text_at(vm, "name");
-    const char *near = nearest_word(word, names);
-    return err_set(err, ERR_NOT_FOUND, "there is no VM \"%.64s\"%s%.64s%s; try: skein vm list",
-                   word, near != NULL ? "; did you mean \"" : "", near != NULL ? near : "",
-                   near != NULL ? "\"?" : "");
+    return err_set(err, ERR_NOT_FOUND, "there is no VM \"%.64s\"%s; try: skein vm list", word,
+                   SUGGEST(word, names, ""));
 }
 
 int vm_find(const json_t *list, const char *word, const json_t **ret, struct err *err)

@@ -29,27 +29,16 @@ struct drain_limits {
     msec stall; /* without a VM that leaves, unless a migration is running; 0: none */
 };
 
-/* Returns the output whatever the exit status, or NULL. The caller frees it. */
-static char *read_output(const char *const argv[])
-{
-    char *output = NULL;
-    struct run run;
-    struct err err;
-    if (run_start(argv, NULL, 0, &run, &err) == 0)
-        run_end(&run, &output, NULL);
-    return output;
-}
-
 static bool system_stops(void)
 {
     _cleanup_(freep) char *state =
-        read_output((const char *const[]){"systemctl", "is-system-running", NULL});
+        run_read_output((const char *const[]){"systemctl", "is-system-running", NULL});
     return starts_with(or_empty(state), "stopping");
 }
 
 static char *read_property(const char *unit, const char *name)
 {
-    return read_output((const char *const[]){"systemctl", "show", "-P", name, unit, NULL});
+    return run_read_output((const char *const[]){"systemctl", "show", "-P", name, unit, NULL});
 }
 
 /* Returns true if systemd is on its way to this target, and will not force that after some time. */

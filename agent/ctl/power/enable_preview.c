@@ -170,7 +170,8 @@ void enable_preview_print_estimate(const struct enabling *e)
                         json_string_value(reason));
     print_saving(e);
     print_ignored_preferences(e);
-    _cleanup_(freep) char *veto = standby_fetch_policy_veto(e->steps.cli);
+    _cleanup_json_ json_t *snapshot = fetch_optional(e->steps.cli, "/v1/snapshot");
+    _cleanup_(freep) char *veto = standby_explain_policy_veto(snapshot);
     if (veto != NULL)
         steps_print(&e->steps, "The estimate ignores other policies. At present, %s.\n", veto);
     JSON_EACH (note, json_at(e->proposal, "notes"))

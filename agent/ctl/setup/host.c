@@ -322,12 +322,8 @@ static void add_others(json_t *facts)
 static json_t *voters(void)
 {
     const char *const argv[] = {"/proc/self/exe", "status", HOST_SOCKET, "-o", "json", NULL};
-    _cleanup_(freep) char *out = NULL;
+    _cleanup_(freep) char *out = run_read_output(argv);
     json_t *names = json_array();
-    struct run run;
-    struct err err;
-    if (run_start(argv, NULL, 0, &run, &err) == 0)
-        run_end(&run, &out, NULL);
     _cleanup_json_ json_t *status = json_loads(out != NULL ? out : "", 0, NULL);
     JSON_EACH (voter, json_object_get(status, "voters")) {
         json_array_append(names, json_object_get(voter, "host"));

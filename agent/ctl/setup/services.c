@@ -44,12 +44,8 @@ static bool is_active(const char *unit)
  * "masked-runtime". A unit that is not installed has neither of the states used here. */
 static bool has_state(const char *unit, const char *wanted)
 {
-    struct run run;
-    struct err err;
-    _cleanup_(freep) char *state = NULL;
     const char *const argv[] = {"systemctl", "is-enabled", unit, NULL};
-    if (run_start(argv, NULL, 0, &run, &err) == 0)
-        run_end(&run, &state, NULL);
+    _cleanup_(freep) char *state = run_read_output(argv);
     return state != NULL && strncmp(state, wanted, strlen(wanted)) == 0;
 }
 
