@@ -142,12 +142,14 @@ static int check_maintenance(const struct api_context *c, const struct admin_com
 bool api_host_update_has_failed(const struct state *state, const char *host)
 {
     const Skein__RollHost *h = roll_host(state_roll(state), host);
+    const Skein__HostAdmin *order = admin_host(state_admin(state), host);
+    if (order != NULL && order->update_has_failed)
+        return true;
     if (h != NULL && h->stage == ROLL_STAGE(DRAINS))
         return false;
     if (h != NULL && h->stage == ROLL_STAGE(WORKS))
         return h->failed;
-    /* A rolling update gives every other host back, also if it is cancelled or skips the host. */
-    const Skein__HostAdmin *order = admin_host(state_admin(state), host);
+    /* Cluster version 0.7 stores no mark. A rolling update gives every other host back. */
     return order != NULL && text_is(order->vote->verdict, roll_verb_name(ROLL_START));
 }
 

@@ -122,6 +122,8 @@ void admin_give_back(struct admin *a, const char *host, const char *why);
 /* A rolling update has given the host up while its script may be running. The note lasts until the
  * host returns to service. */
 void admin_note_unwatched_script(struct admin *a, const char *host);
+/* The mark outlasts later orders, until the host returns to service or is updated again. */
+void admin_mark_failed_update(struct admin *a, const char *host, bool has_failed);
 bool admin_is_taken(const struct admin *a, const char *host, const char *why);
 /* Nobody signs a shutdown: no VM leaves for it unless the host itself knows of it (verify.h). */
 int admin_shutdown(struct admin *a, const Skein__HostShutdown *m, msec at, struct err *err);

@@ -101,8 +101,10 @@ static void order_host(struct admin *a, const char *host, const struct admin_com
         r = admin_add_host(a, host);
     skein__vote__free_unpacked(r->vote, NULL);
     r->vote = CODEC_COPY(vote);
-    if (to == UP)
+    if (to == UP) {
         r->has_script_may_run = r->script_may_run = false;
+        r->has_update_has_failed = r->update_has_failed = false;
+    }
     CODEC_SET(r, state, to);
     CODEC_SET(r, since_ms, vote->at_ms);
     admin_set_drain(r, c);

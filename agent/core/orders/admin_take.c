@@ -13,13 +13,23 @@ static void set_order(Skein__HostAdmin *r, Skein__HostState state, Skein__Vote *
     CODEC_SET(r, since_ms, (uint64_t)at);
 }
 
+/* Returns a record that has only the mark of a failed update, if the old one had it. */
+static Skein__HostAdmin *reset_host(struct admin *a, const char *host)
+{
+    const Skein__HostAdmin *old = admin_find_host(a, host);
+    bool update_has_failed = old != NULL && old->update_has_failed;
+    admin_drop_host(a, host);
+    Skein__HostAdmin *r = admin_add_host(a, host);
+    r->has_update_has_failed = r->update_has_failed = update_has_failed;
+    return r;
+}
+
 void admin_take(struct admin *a, const char *host, const Skein__Vote *vote, const char *why,
                 const struct fallbacks *fallbacks, msec at)
 {
     Skein__HostAdmin *r = admin_find_host(a, host);
     Skein__Vote *cordon = r != NULL && r->state == CORDONED ? TAKE_PTR(r->vote) : NULL;
-    admin_drop_host(a, host);
-    r = admin_add_host(a, host);
+    r = reset_host(a, host);
     r->cordon = cordon;
     drain_fallbacks_store_in_host_record(fallbacks, r);
     set_order(r, DRAINING, CODEC_COPY(vote), why, at);
@@ -30,6 +40,13 @@ void admin_note_unwatched_script(struct admin *a, const char *host)
     Skein__HostAdmin *r = admin_find_host(a, host);
     if (r != NULL && r->state != UP)
         CODEC_SET(r, script_may_run, true);
+}
+
+void admin_mark_failed_update(struct admin *a, const char *host, bool has_failed)
+{
+    Skein__HostAdmin *r = admin_find_host(a, host);
+    if (r != NULL && r->state != UP)
+        r->has_update_has_failed = r->update_has_failed = has_failed;
 }
 
 bool admin_is_taken(const struct admin *a, const char *host, const char *why)
@@ -43,9 +60,10 @@ void admin_give_back(struct admin *a, const char *host, const char *why)
     if (!admin_is_taken(a, host, why))
         return;
     Skein__Vote *cordon = TAKE_PTR(admin_find_host(a, host)->cordon);
-    admin_drop_host(a, host);
     if (cordon != NULL)
-        set_order(admin_add_host(a, host), CORDONED, cordon, NULL, (msec)cordon->at_ms);
+        set_order(reset_host(a, host), CORDONED, cordon, NULL, (msec)cordon->at_ms);
+    else
+        admin_drop_host(a, host);
 }
 
 void admin_take_for_shutdown(struct admin *a, const char *host, msec at)

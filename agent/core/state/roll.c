@@ -62,6 +62,8 @@ static void set_stage(struct state *st, Skein__RollHost *h, Skein__RollStage to,
         admin_give_back(st->admin, h->host, st->roll->id);
     if (unwell && !h->repeats && state_cluster_version(st) >= CLUSTER_VERSION_0_8)
         admin_note_unwatched_script(st->admin, h->host);
+    if ((unwell || to == ROLL_STAGE(WORKS)) && state_cluster_version(st) >= CLUSTER_VERSION_0_8)
+        admin_mark_failed_update(st->admin, h->host, unwell);
     h->stage = to;
     h->since_ms = MAX((uint64_t)st->last.at, h->since_ms + 1); /* answers are known by it */
     h->failed = h->repeats = 0;

@@ -93,6 +93,8 @@ check "an operator cancels it" skein roll cancel $(as operator)
 sim power "$lost" on
 check "the host that failed takes no VMs when it is back" wait_until 30 states "[\"$lost draining\"]"
 check "and the health says so" wait_until 10 prints "SKEIN_UPDATE_FAILED: the update of $lost" skein status
+check "an operator cordons it instead" skein host cordon --yes "$lost" $(as operator)
+check "which keeps the finding" prints "SKEIN_UPDATE_FAILED: the update of $lost" skein status
 check "its restore is refused" prints "may still be running" exits 1 skein restore --no-return "$lost" $(as operator)
 check "unless it is forced" eval 'skein restore --force --no-return "$lost" $(as operator) && wait_until 10 states "[]"'
 check "which ends the finding" fails prints SKEIN_UPDATE_FAILED skein status
