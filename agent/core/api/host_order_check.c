@@ -84,11 +84,12 @@ static int check_quorum_remains(const struct departures *d, struct seat_change c
         return 0;
     bool may_pass = as_now == QUORUM_UNCONFIRMED || after_handover == QUORUM_UNCONFIRMED;
     _cleanup_(freep) char *absent = voter_seats_describe_absent(d, &change);
-    return err_set(err, may_pass ? ERR_STALE : ERR_CONFLICT,
-                   "the quorum needs %s: %s, and no other host can take over the vote; first bring "
-                   "another host into service (skein restore, skein host wake), or use --force to "
-                   "do without a quorum while %s is off",
-                   voter, absent, voter);
+    return err_set(
+        err, may_pass ? ERR_STALE : ERR_CONFLICT,
+        "the quorum needs %s: %s, and no other host can take over the vote; first bring "
+        "another host into service (switch it on, wake it or restore it), or use --force "
+        "to do without a quorum while %s is off",
+        voter, absent, voter);
 }
 
 /* A host that is off already takes nothing more away. */

@@ -198,7 +198,8 @@ void command_effects_of_policy_stop(const struct command_effects *e)
         if (fleet_host_state(host, e->c->state, e->c->step) == HOST_STANDBY)
             progress_add_name(&sleepers, host->name);
     if (sleepers.n > 0)
-        command_effects_add(e, "Leave %s in standby.", sleepers.text);
+        command_effects_add(e, "Let the policy propose no wake-up for %s in standby.",
+                            sleepers.text);
 }
 
 /* ---- hosts and VMs ---- */

@@ -155,9 +155,9 @@ static int forecast(const struct cli *cli, const struct start_args *a, json_t *c
                        "%s --n-plus",
                        (long long)n_plus, n_plus == 1 ? "omit" : "lower or omit");
     return err_set(err, ERR_CONFLICT,
-                   "some hosts cannot be drained; apply the remedies above, list only the other "
-                   "hosts, or start with --force. To shut a VM down for its host's update, add "
-                   "--fallback VM=restart");
+                   "some hosts cannot be drained; remove the obstacles above, list only the other "
+                   "hosts, or use --force to start and wait. To shut a VM down for its host's "
+                   "update, add --fallback VM=restart");
 }
 
 static int sign_roll(const struct cli *cli, const struct start_args *a, json_t *command,
