@@ -3,6 +3,7 @@
 
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/state/backoff.h"
+#include "proto/base/tidy.h"
 
 /* Adds why an approved plan waits, and returns false if the plan is at work instead. */
 static bool add_obstacle(const struct leader *d, const struct step *s, const struct view *view,
@@ -68,6 +69,8 @@ static void explain_leading(struct leader *d, const struct step *s, const struct
         buf_adds(&text, needs_get_stop_reason(d->needs));
     if (text.len == 0 && !running)
         add_policies(d, &text);
+    if (text.data != NULL)
+        text_cut(text.data, sizeof d->idle - 1); /* JSON refuses a part of a character */
     snprintf(d->idle, sizeof d->idle, "%s",
              (running && !frozen) || text.data == NULL ? "" : text.data);
 }

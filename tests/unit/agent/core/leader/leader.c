@@ -229,6 +229,25 @@ static void an_empty_plan_says_why(void **state)
     assert_int_equal(json_array_size(json_object_get(policy, "refused")), 1);
 }
 
+/* One of the two lengths puts the limit inside a character. */
+static void a_long_idle_reason_ends_between_characters(void **state _unused_)
+{
+    for (int shift = 0; shift <= 1; shift++) {
+        WITH_WORLD(8);
+        _cleanup_(buf_done) struct buf reason = {0};
+        buf_adds(&reason, shift ? "a" : "");
+        for (int i = 0; i < 250; i++)
+            buf_adds(&reason, "°");
+        world_run(&w, 2000);
+        say(&w, "olga", TRUST_OPERATOR,
+            json_pack("{s:s, s:i, s:s}", "type", "freeze", "seconds", 600, "reason", reason.data));
+        world_run(&w, 5000);
+        _cleanup_json_ json_t *status = leader_status(w.voters[0].d);
+        assert_true(strlen(text_of(status, "idle_reason")) >= 510);
+        assert_true(json_array_size(json_at(status, "policies")) > 0);
+    }
+}
+
 static char *worker_held(struct world *w, const struct evaluation *e, size_t *ret_len,
                          const char **ret_nothing)
 {
@@ -537,6 +556,7 @@ int main(void)
         cmocka_unit_test(evaluations_that_fail_stop_nothing),
         cmocka_unit_test(snapshots_have_the_planners_digest),
         cmocka_unit_test(an_empty_plan_says_why),
+        cmocka_unit_test(a_long_idle_reason_ends_between_characters),
         cmocka_unit_test(a_refusal_of_the_whole_is_said_once),
         cmocka_unit_test(an_outcome_is_about_one_vm),
         cmocka_unit_test(stale_data_makes_no_plan),
