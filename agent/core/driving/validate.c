@@ -38,7 +38,8 @@ static bool destination_is_migrating(const struct drive *v)
 {
     for (size_t i = 0; i < v->pass->n_live; i++) {
         const struct plan_item *o = v->pass->live[i].item;
-        if (plan_item_state(o) == SKEIN__ACTION_STATE__ACTION_RUNNING &&
+        if (o->move->type == PLAN_MIGRATE &&
+            plan_item_state(o) == SKEIN__ACTION_STATE__ACTION_RUNNING &&
             (strcmp(o->move->to, v->i->move->to) == 0 ||
              strcmp(o->move->from, v->i->move->to) == 0))
             return true;
