@@ -198,6 +198,11 @@ static bool proves_vm_stayed(const struct state *st, const struct plan *p,
 {
     if (!state_follows_0_7_rules(st)) /* older voters accept any migration */
         return true;
+    /* An action can also fail late, because its VM has moved on to a third host. */
+    const Skein__VmRecord *vm = ha_vm(st->ha, i->move->uuid);
+    if (state_cluster_version(st) >= CLUSTER_VERSION_0_8 && vm != NULL &&
+        !text_is(vm->host, i->move->from) && !text_is(vm->host, i->move->to))
+        return false;
     return i->permit != NULL && exclusion_find_permit(st, p, i->move).holder == NULL;
 }
 
