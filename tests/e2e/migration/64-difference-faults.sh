@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # A guest that writes and discards all the time moves by difference between three hosts with virtlockd. Each move meets a fault in
 # one of its phases, and a damaged kept copy. The guest loses no acknowledged write, and returns to its own files.
-# If the VM ends during a pivot, the script chooses between the disk and its overlay as the manual says.
+# If the VM ends during a pivot, or libvirtd forgets an overlay that is in use, the script applies the manual's remedy.
+# The phase "snapshot", which only DRAWS selects, kills libvirtd as soon as QEMU has switched to the overlays.
 #
 # usage: [SEED=N] [MOVES=N] [DRAWS="PHASE:FAULT:DAMAGE..."] 64-difference-faults.sh   (default: 5 moves; at night: 200)
 #
@@ -69,10 +70,21 @@ damage_copies() {
 }
 
 await_on() { on "$1" "until $2; do ((SECONDS < 60)) || exit 1; sleep 0.01; done"; }
+kill_libvirtd_when_disk_is_frozen() { # QEMU locks byte 101 while it may write
+    on "$home" 'timeout 60 python3 -' <<'END'
+import fcntl, os, struct
+libvirtd, disk = int(open("/run/libvirtd.pid").read()), os.open("db-a", os.O_RDONLY)
+lock = struct.pack("hhqqi", fcntl.F_WRLCK, os.SEEK_SET, 101, 1, 0)
+while struct.unpack("hhqqi", fcntl.fcntl(disk, fcntl.F_OFD_GETLK, lock))[0] != fcntl.F_UNLCK:
+    pass
+os.kill(libvirtd, 9)
+END
+}
 await_phase() {
     case $1 in
     early) await_on "$to" "compgen -G '.skein-copies/*.spool/sums' >/dev/null && test -s db-a" ;;
     freeze) await_on "$home" "test -e db-b.skein-overlay.qcow2" ;;
+    snapshot) kill_libvirtd_when_disk_is_frozen ;;
     last) await_on "$home" "grep -qs skein-overlay /etc/libvirt/qemu/db.xml" ;;
     mirror) await_on "$to" "test -e /run/libvirt/qemu/db.xml" ;;
     switched) await_on "$to" "test -e /etc/libvirt/qemu/db.xml" ;;
@@ -115,6 +127,8 @@ is_on_own_files() { has_no_overlay hv1 && has_no_overlay hv2 && has_no_overlay h
 is_undecided() { # the second disk has no writes, so its overlay is always merged
     on "$home" "test ! -e db-b.skein-overlay.qcow2" && skein_on "$ASKED" status -o json | has "ended during the switch back"
 }
+is_forgotten() { skein_on "$ASKED" status -o json | has "libvirt does not know that"; }
+has_ended_or_is_forgotten() { plan_ended "$(plan)" "$ASKED" || is_forgotten; }
 is_merged_or_undecided() { is_on_own_files || is_undecided; }
 
 # Resolves "An overlay remains" in docs/concepts/kept-copies.md, from the files alone.
@@ -134,6 +148,11 @@ try_draw() {
     await_phase "$phase" &
     approve >/dev/null
     if wait $!; then inject >/dev/null 2>&1 || note "$draw: the fault came too late"; else note "$draw: the phase was missed"; fi
+    if [ "$fault" = source-libvirtd ] && wait_until 120 has_ended_or_is_forgotten >/dev/null && is_forgotten; then
+        check "$draw: the guest writes to an overlay that libvirtd has forgotten" scribe_has_lost_nothing db
+        cancel >/dev/null
+        virsh_on "$home" destroy db >/dev/null
+    fi
     check "$draw: the plan ends" wait_until 120 plan_ended "$(plan)" $ASKED
     note "$draw: $(plan_state "$(plan)" $ASKED), $(moved_mib saved_mib) MiB saved"
     [ "$fault" != none ] || [ "$phase" = merge ] || check "$draw: and succeeds" plan_is "$(plan)" SUCCEEDED $ASKED
