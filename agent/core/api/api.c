@@ -322,7 +322,7 @@ void api_serve(struct api *api, struct api_context *c, const struct caller *call
         api_keep_request(c, caller, call);
     } else if (caller->remote) {
         err_set(&err, ERR_NOT_LEADER, "%s is not the leader; %s%s", c->step->conf->host,
-                c->leader[0] != '\0' ? c->leader : "nobody",
+                c->leader[0] != '\0' ? c->leader : "no leader",
                 c->leader[0] != '\0' ? " is" : " is elected");
         api_answer_err(c, caller, &err);
         return;

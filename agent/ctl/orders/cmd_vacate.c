@@ -49,8 +49,8 @@ static bool is_queued_without_limit(const char *target)
     return strtoul(or_empty(job), NULL, 10) != 0 && starts_with(or_empty(timeout), "infinity");
 }
 
-/* A host cannot tell that its UPS has requested a power-off: NUT sets its flag only on the primary.
- * The service may have ended by now, so its state says nothing. */
+/* The unit's sandbox has no network, so the UPS is not asked. Its service may have ended by now, so
+ * only the state of the unit file counts. */
 static bool monitors_ups(void)
 {
     static const char *const units[] = {"nut-monitor.service", "apcupsd.service"};

@@ -153,7 +153,7 @@ static void tick_after(struct world *w, msec span)
     api_tick(w->api, &w->c);
 }
 
-/* The old leader refuses the list, and nobody leads for a moment. */
+/* The old leader refuses the list, and there is no leader for a moment. */
 static void test_a_list_waits_for_the_next_leader(void **unused _unused_)
 {
     struct world *w = world_new("hv2");
